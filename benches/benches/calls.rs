@@ -10,6 +10,7 @@ use futures::future::{join, join_all};
 use serde_json::json;
 use tandem_benches::standalone::{Standalone, publication};
 use tandem_client::grpc::{GrpcClient, Message, Stream};
+use tandem_config::store::search::Search;
 
 /// Between two changes, and not measured. A node paces the pushes of a service that changes faster.
 const PAUSE: Duration = Duration::from_millis(25);
@@ -52,6 +53,35 @@ fn calls(criterion: &mut Criterion) {
     group.finish();
 }
 
+/// A page of ten must cost the same among any number of entries.
+fn pages(criterion: &mut Criterion) {
+    let mut group = criterion.benchmark_group("page of ten");
+    for count in [2_000, 20_000] {
+        let filled = LazyCell::new(|| {
+            let node = Standalone::start().expect("a node");
+            let (client, stream) = node.connect().expect("a client");
+            for numbers in Vec::from_iter(0..count).chunks(100) {
+                let entry = |number: &u64| [registration(&format!("web{number}"), 1), publication(*number, 1)];
+                let messages = Vec::from_iter(numbers.iter().flat_map(entry));
+                node.runtime.block_on(join_all(messages.iter().map(|message| ask(&client, message))));
+            }
+            (node, client, stream)
+        });
+        group.bench_function(BenchmarkId::new("services", count), |bencher| {
+            let (node, client, _) = &*filled;
+            let page = Message::new("ServiceListRequest", json!({"pageNo": 2, "pageSize": 10}).to_string());
+            bencher.iter(|| node.runtime.block_on(ask(client, &page)));
+        });
+        group.bench_function(BenchmarkId::new("search for configurations", count), |bencher| {
+            let (node, ..) = &*filled;
+            let configs = node.node.configs.get().expect("configurations").for_user(None);
+            let search = Search { data_id: "*17*", is_blur: true, ..Search::default() };
+            bencher.iter(|| node.runtime.block_on(configs.search(search, 2, 10)).expect("a page"));
+        });
+    }
+    group.finish();
+}
+
 /// From a registration until every subscriber has the push that shows it.
 fn pushes(criterion: &mut Criterion) {
     let node = LazyCell::new(|| Standalone::start().expect("a node"));
@@ -86,5 +116,5 @@ async fn push_of(stream: &mut Stream, version: u64) {
     while !str::from_utf8(&stream.next().await.expect("a push").json).is_ok_and(|list| list.contains(&mark)) {}
 }
 
-criterion_group!(benches, calls, pushes);
+criterion_group!(benches, calls, pages, pushes);
 criterion_main!(benches);

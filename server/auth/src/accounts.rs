@@ -84,6 +84,14 @@ impl Account {
             && self.permissions_to(action, Some(role::first_part(resource))).any(covers)
     }
 
+    /// Whether one permission covers everything of a kind in a namespace. Only a star matches the stars in that name, but a
+    /// regular expression might do so without covering all.
+    pub(crate) fn may_all(&self, kind: Kind, namespace: &str, action: Action) -> bool {
+        let all = resource::of(namespace, "", kind, "");
+        let mut permissions = self.permissions_to(action, Some(role::first_part(&all)));
+        self.is_admin || permissions.any(|permission| resource::covers(&permission.resource, &all))
+    }
+
     pub(crate) fn may_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> bool {
         let reaches = |it: &Permission| {
             resource::reaches(&it.resource, kind, namespace)
@@ -136,6 +144,23 @@ mod tests {
     fn account(is_admin: bool, permissions: &[(&str, &str)]) -> Account {
         let permission = |(resource, action): &(&str, &str)| Permission::new(resource, (*action).into());
         Account { is_admin, roles: vec![Role::new(permissions.iter().map(permission).collect())], ..Account::default() }
+    }
+
+    #[test]
+    fn only_stars_cover_a_whole_namespace() {
+        for (pattern, covers_all) in [
+            ("dev:*:*", true),
+            ("*:*:naming/*", true),
+            ("dev:G:*", false),
+            ("dev:*:naming/a*", false),
+            ("dev:*:config/*", false),
+            ("dev:[^S].*:*", false),
+            ("test:*:*", false),
+        ] {
+            let user = account(false, &[(pattern, "r")]).with_expressions(true);
+            assert_eq!(user.may_all(Kind::Service, "dev", Action::Read), covers_all, "{pattern}");
+            assert!(!user.may_all(Kind::Service, "dev", Action::Write), "{pattern}");
+        }
     }
 
     #[test]

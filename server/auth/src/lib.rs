@@ -8,7 +8,7 @@
 //! - [`passwords`]: BCrypt hashes; `guesses`: slows wrong passwords
 //! - `first_password`: replaces the one that everybody knows
 //! - `ldap`: logins of the users of a [`directory`]
-//! - [`token`]: JSON Web Tokens; [`sessions`]: when they end
+//! - [`token`]: JSON Web Tokens; `verified`: those that were checked; [`sessions`]: when they end
 //! - [`resource`]: names of what is guarded, and the patterns of permissions; `expression`: those as official nodes read them
 //! - [`lockouts`]: users whom only official nodes let in
 
@@ -30,6 +30,7 @@ pub mod sessions;
 mod subject;
 mod tables;
 pub mod token;
+mod verified;
 
 use std::fmt;
 use std::sync::Arc;
@@ -52,8 +53,9 @@ use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::{audit, metrics};
 use tandem_database::{Database, DatabaseError};
-use token::{Claims, Tokens};
+use token::Tokens;
 use tracing::warn;
+use verified::Verified;
 
 /// Time between two lines of the log about the default password.
 const WARNING_PERIOD: Duration = Duration::from_secs(30);
@@ -111,7 +113,7 @@ pub struct User {
     /// The name.
     pub name: String,
     /// The token of the request, if it had one.
-    token: Option<(String, Claims)>,
+    token: Option<Arc<Verified>>,
     /// Whether a stranger has logged in with the default password, which only an open node allows.
     is_open: bool,
     account: Arc<Account>,
@@ -141,7 +143,8 @@ impl User {
 
     /// Whether both have the same credentials and rights.
     pub fn is_same(&self, other: &User) -> bool {
-        self.token.as_ref().map(|it| &it.0) == other.token.as_ref().map(|it| &it.0) && self.account == other.account
+        self.token.as_ref().map(|it| &it.text) == other.token.as_ref().map(|it| &it.text)
+            && self.account == other.account
     }
 
     /// Whether any permission of the user concerns this namespace.
@@ -152,6 +155,11 @@ impl User {
     /// Whether the user has the permission for this. Lists use it to leave entries out.
     pub fn may(&self, resource: &str, action: Action) -> bool {
         self.account.may(resource, action)
+    }
+
+    /// Whether one permission covers everything of a kind in a namespace, so that a list need not ask for each entry.
+    pub fn may_all(&self, kind: Kind, namespace: &str, action: Action) -> bool {
+        self.account.may_all(kind, namespace, action)
     }
 
     /// Whether the user has a permission for anything of a kind, in one namespace or in any.

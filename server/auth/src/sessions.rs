@@ -23,6 +23,7 @@ use tandem_common::telemetry::audit;
 use super::accounts::Account;
 use super::passwords::{self, DEFAULT_HASH};
 use super::token::Claims;
+use super::verified::Verified;
 use super::{Auth, Denied, User};
 
 /// Maximum number of logouts whose tokens have not expired yet.
@@ -72,8 +73,8 @@ impl Auth {
 
     fn issue(&self, user: &User, sid: Option<String>) -> (String, i64) {
         let tokens = self.tokens.read();
-        if let Some((token, _)) = &user.token {
-            return (token.clone(), tokens.valid_seconds);
+        if let Some(token) = &user.token {
+            return (token.text.to_string(), tokens.valid_seconds);
         }
         audit::admitted("login", &user.name);
         let claims = Claims { sid, open: user.is_open, ..tokens.new_claims(&user.name, now_ms()) };
@@ -101,11 +102,11 @@ impl Auth {
         }
         // A deleted user has no permission left, although the token is still valid.
         let account = account.transpose()?.unwrap_or_else(|| Arc::new(Account::default().for_data(false)));
-        Ok(User { name: claims.sub.clone(), is_open: claims.open, token: Some((token.to_owned(), claims)), account })
+        Ok(User { name: claims.sub.clone(), is_open: claims.open, token: Some(claims), account })
     }
 
     /// The rights that a token has in this account.
-    fn worth(&self, claims: &Claims, account: Arc<Account>) -> Result<Arc<Account>, Denied> {
+    fn worth(&self, claims: &Verified, account: Arc<Account>) -> Result<Arc<Account>, Denied> {
         let (is_key_public, valid_s) = {
             let tokens = self.tokens.read();
             (tokens.is_key_public, tokens.valid_seconds)
@@ -116,7 +117,7 @@ impl Auth {
             return Err(Denied::TokenExpired);
         }
         let is_current = match &claims.pwd {
-            Some(_) if claims.pwd == claims.seal(self.secret_of(&account, is_key_public)) => return Ok(account),
+            Some(_) if claims.is_sealed_by(self.secret_of(&account, is_key_public)) => return Ok(account),
             // Only the member that issued it has the secret.
             Some(_) => is_key_public && *account.password == *DEFAULT_HASH,
             None => claims.exp.saturating_sub(valid_s) >= account.changed_s,
@@ -134,8 +135,8 @@ impl Auth {
 
     /// A user with its present rights, whether its token has expired or not. `None` if its access was ended.
     pub fn renewed(&self, user: &User) -> Option<User> {
-        if let Some((token, _)) = &user.token {
-            return self.holder_of(token);
+        if let Some(token) = &user.token {
+            return self.holder_of(&token.text);
         }
         let account =
             self.accounts.in_memory(&user.name).filter(|account| account.password == user.account.password)?;
@@ -146,7 +147,7 @@ impl Auth {
     pub fn holder_of(&self, token: &str) -> Option<User> {
         let claims = self.tokens.read().claims(token)?;
         let account = self.worth(&claims, self.accounts.in_memory(&claims.sub)?).ok()?;
-        Some(User { name: claims.sub.clone(), is_open: claims.open, token: Some((token.to_owned(), claims)), account })
+        Some(User { name: claims.sub.clone(), is_open: claims.open, token: Some(claims), account })
     }
 
     /// A number that grows with every change of a user, a role, a permission or the settings.
@@ -166,7 +167,7 @@ impl Auth {
 
     /// Ends the login that the user's token belongs to. If replication fails, the logout holds at this node only.
     pub async fn log_out(&self, user: &User) {
-        let Some((_, Claims { sid: Some(login), exp, .. })) = &user.token else { return };
+        let Some(Claims { sid: Some(login), exp, .. }) = user.token.as_deref().map(|token| &**token) else { return };
         audit::admitted("logout", &user.name);
         let Some(shared) = self.sessions.shared.get() else { return self.log_out_here(login, *exp) };
         if let Err(why) = shared.add(login, *exp).await {

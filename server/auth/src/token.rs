@@ -2,14 +2,21 @@
 //! (compat/spec/config-auth-console.md §5.2). Every node with the same key accepts them, and those that later versions
 //! sign with HS384 or HS512.
 
+use std::sync::Arc;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
+use tandem_common::by_text::ByText;
 use tandem_common::settings::auth::SigningKey;
 
 use super::Denied;
+use super::verified::Verified;
+
+/// Memory for checked tokens: enough for 10,000 clients with one each.
+const VERIFIED_BYTES_MAX: usize = 8 << 20;
 
 #[derive(Serialize, Deserialize)]
 struct Header {
@@ -53,12 +60,13 @@ pub struct Tokens {
     pub valid_seconds: i64,
     /// Whether anybody can sign with the key.
     pub(crate) is_key_public: bool,
+    verified: ByText<Arc<Verified>>,
 }
 
 impl Tokens {
     /// With this key.
     pub fn new(key: SigningKey, valid_seconds: i64) -> Self {
-        Tokens { is_key_public: key.is_public(), key, valid_seconds }
+        Tokens { is_key_public: key.is_public(), key, valid_seconds, verified: ByText::new(VERIFIED_BYTES_MAX) }
     }
 
     /// A token for a user; `now` in milliseconds since the epoch.
@@ -83,10 +91,10 @@ impl Tokens {
     /// # Errors
     /// [`Denied::TokenExpired`] or [`Denied::TokenInvalid`].
     pub fn user(&self, token: &str, now: i64) -> Result<String, Denied> {
-        self.valid_claims(token, now).map(|claims| claims.sub)
+        self.valid_claims(token, now).map(|claims| claims.sub.clone())
     }
 
-    pub(crate) fn valid_claims(&self, token: &str, now: i64) -> Result<Claims, Denied> {
+    pub(crate) fn valid_claims(&self, token: &str, now: i64) -> Result<Arc<Verified>, Denied> {
         let claims = self.claims(token).ok_or(Denied::TokenInvalid)?;
         match now > claims.exp.saturating_mul(1000) {
             true => Err(Denied::TokenExpired),
@@ -95,7 +103,15 @@ impl Tokens {
     }
 
     /// The claims of a token that has the signature of this key.
-    pub(crate) fn claims(&self, token: &str) -> Option<Claims> {
+    pub(crate) fn claims(&self, token: &str) -> Option<Arc<Verified>> {
+        self.verified.get(token).or_else(|| {
+            let verified = Verified::new(token, self.verify(token)?);
+            // The token and its claims.
+            Some(self.verified.keep(token, verified.into(), 2 * token.len()))
+        })
+    }
+
+    fn verify(&self, token: &str) -> Option<Claims> {
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
         let header: Header = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(header).ok()?).ok()?;

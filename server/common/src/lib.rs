@@ -6,6 +6,7 @@
 //! - [`limits`], [`budget`]: limits on everything from outside; resources shared by address; `memory`: how much there is
 //! - [`peers`]: the one HTTP client for other members
 //! - [`listener`]: accepts connections
+//! - [`memo`], [`by_text`]: keep what is derived from data, and from a text; [`name_index`]: searches names by patterns
 //! - [`tasks`]: background work
 //! - [`telemetry`]: log and metrics
 //! - [`clock`]: the clock for timestamps
@@ -15,6 +16,7 @@
 //!   `simulation`
 
 pub mod budget;
+pub mod by_text;
 pub mod certificates;
 pub mod clock;
 pub mod compat;
@@ -23,7 +25,9 @@ pub mod java;
 pub mod key_files;
 pub mod limits;
 pub mod listener;
+pub mod memo;
 mod memory;
+pub mod name_index;
 pub mod peers;
 pub mod settings;
 #[cfg(feature = "simulation")]

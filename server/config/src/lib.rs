@@ -11,7 +11,7 @@
 //! - [`publish`]: what clients publish
 //! - [`store`]: the official tables
 //! - [`releases`]: formal, beta and tag, and which one a client gets; [`labels`]: gray releases by labels
-//! - [`cache`]: all releases in memory
+//! - [`cache`]: all releases in memory; `quoted`: their contents as JSON; `pages`: lists of them
 //! - `polls`, [`probe`], [`poll_time`]: clients that wait for changes
 //! - `change`: a write with what follows it; [`notices`]: tells other members
 //! - `sync`: finds changes without a message
@@ -29,11 +29,13 @@ pub mod key;
 pub mod labels;
 pub mod namespaces;
 pub mod notices;
+mod pages;
 pub mod permitted;
 pub mod poll_time;
 mod polls;
 pub mod probe;
 pub mod publish;
+mod quoted;
 pub mod releases;
 mod retention;
 pub mod store;
@@ -48,8 +50,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use serde_json::value::RawValue;
 use tandem_cluster::members::Members;
 use tandem_common::budget::Budget;
+use tandem_common::by_text::ByText;
 use tandem_common::compat::Compat;
 use tandem_common::limits::SUBSCRIPTIONS_KEY;
 use tandem_common::peers::client::PeerClient;
@@ -107,6 +111,8 @@ pub struct Configs {
     pub transfers: Semaphore,
     /// The room for writes, bytes.
     under_way: Arc<Semaphore>,
+    /// Contents as JSON strings, by their MD5.
+    quoted: ByText<Arc<RawValue>>,
     /// Reads and publications since the start.
     calls: [AtomicU64; 2],
 }
@@ -147,6 +153,7 @@ impl Configs {
             lists: Semaphore::new(AT_ONCE),
             transfers: Semaphore::new(AT_ONCE),
             under_way: Arc::new(Semaphore::new(change::UNDER_WAY_BYTES)),
+            quoted: ByText::new(quoted::QUOTED_BYTES_MAX),
             calls: Default::default(),
         });
         let last_change = if is_shared { Some(configs.store.last_change().await?) } else { None };

@@ -7,7 +7,6 @@ use tandem_common::clock::now_ms;
 use tandem_common::telemetry::audit;
 use tandem_database::{Database, DatabaseError, Row, sql};
 
-use crate::key::ConfigKey;
 use crate::permitted::Permitted;
 
 /// Longest id.
@@ -56,7 +55,7 @@ pub fn count_for<'a>(namespaces: impl IntoIterator<Item = &'a mut Namespace>, co
         let tenant = tandem_auth::resource::namespace(namespace);
         *config_count = match configs {
             None => 0,
-            Some(configs) if configs.may_read(&ConfigKey::new("", "", tenant)) => *config_count,
+            Some(configs) if configs.may_read_all(tenant) => *config_count,
             Some(configs) => counts.get_or_insert_with(|| configs.counts()).get(tenant).copied().unwrap_or(0),
         };
     }
@@ -105,12 +104,12 @@ pub async fn names(database: &Database) -> Result<Vec<[Arc<str>; 3]>, DatabaseEr
 pub async fn all_details(database: &Database) -> Result<Vec<Detail>, DatabaseError> {
     let (condition, tenants) = database.layout().configs_in("");
     let counted = sql(format!("SELECT count(*) AS configs FROM config_info a WHERE {condition}")).bind_all(tenants);
-    let counted = database.query(counted).await?;
+    let counted = database.query_names(counted).await?;
     let configs = counted.first().map_or(Ok(0), |row| row.integer("configs"))?;
     let rows = sql("SELECT n.tenant_id, tenant_name, tenant_desc, counted.configs FROM tenant_info n LEFT JOIN \
          (SELECT tenant_id, count(*) AS configs FROM config_info GROUP BY tenant_id) counted \
          ON counted.tenant_id = n.tenant_id WHERE kp = ? ORDER BY n.tenant_id");
-    let rows = database.query(rows.bind(PRODUCT).of_any_size()).await?;
+    let rows = database.query_names(rows.bind(PRODUCT).of_any_size()).await?;
     std::iter::once(Ok(Detail { namespace: public("public", configs), namespace_desc: None }))
         .chain(rows.iter().map(created))
         .collect()

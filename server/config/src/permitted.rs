@@ -16,6 +16,7 @@ use super::labels::{self, LabelRule, Labels};
 use super::publish::Publication;
 use super::releases::{Item, Reader};
 use super::store::history::Change;
+use super::store::names::Named;
 use super::store::search::{Detail, Exported, Listed, Search, Summary};
 use super::store::write::{Formal, Source, Special};
 use super::transfer::{Outcome, Policy};
@@ -64,6 +65,10 @@ impl Configs {
     }
 }
 
+fn ids(page: Page<&Named>) -> Page<i64> {
+    page.map(|(id, _)| *id)
+}
+
 impl Permitted<'_> {
     /// Checks the permission for a configuration, or for all of a namespace if the data id is empty.
     pub fn check(self, key: &ConfigKey, action: Action) -> Result<()> {
@@ -78,6 +83,11 @@ impl Permitted<'_> {
     /// Whether a list may show a configuration.
     pub fn may_read(self, key: &ConfigKey) -> bool {
         self.user.is_none_or(|user| user.may(&key.resource(), Action::Read))
+    }
+
+    /// Whether a list may show all configurations of a namespace.
+    pub fn may_read_all(self, tenant: &str) -> bool {
+        self.user.is_none_or(|user| user.may_all(Kind::Config, tenant, Action::Read))
     }
 
     /// As [`Configs::read`].
@@ -124,26 +134,34 @@ impl Permitted<'_> {
         change.iter().try_for_each(|change| self.check(&change.key(), Action::Read)).map(|()| change)
     }
 
-    /// The ids of the readable configurations that a search finds. `None` if the whole namespace is readable.
-    async fn readable_ids(self, search: Search<'_>, is_by_name: bool) -> Result<Option<Vec<i64>>> {
-        if self.may_read(&ConfigKey::new("", "", search.tenant)) {
-            return Ok(None);
+    /// The readable configurations that a search finds. `None` if all are readable, and only the database can search.
+    async fn found(self, search: Search<'_>, is_by_name: bool) -> Result<Option<Arc<[Named]>>> {
+        if self.may_read_all(search.tenant) {
+            return Ok(self.configs.store.find_in_memory(search, is_by_name).await?);
         }
         self.check_some(search.tenant, Action::Read)?;
-        let found = self.configs.store.keys(search, is_by_name).await?.into_iter();
-        Ok(Some(found.filter(|(_, key)| self.may_read(key)).map(|(id, _)| id).collect()))
+        let found = self.configs.store.keys(search, is_by_name).await?;
+        Ok(Some(found.iter().filter(|(_, key)| self.may_read(key)).cloned().collect()))
     }
 
     /// A page of the readable configurations that a search finds.
     pub async fn search(self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Listed>> {
-        let ids = self.readable_ids(search, search.is_blur).await?.map(|ids| Page::of(ids, page, size));
-        Ok(self.configs.store.search(search, ids, page, size).await?)
+        let found = self.found(search, search.is_blur).await?;
+        let named = found.as_ref().map(|found| Page::of(found.iter(), page, size));
+        match named.clone().and_then(|named| self.configs.listed_from_cache(named, search)) {
+            Some(listed) => Ok(listed),
+            None => Ok(self.configs.store.search(search, named.map(ids), page, size).await?),
+        }
     }
 
     /// The same without contents.
     pub async fn summaries(self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Summary>> {
-        let ids = self.readable_ids(search, false).await?.map(|ids| Page::of(ids, page, size));
-        Ok(self.configs.store.summaries(search, ids, page, size).await?)
+        let found = self.found(search, false).await?;
+        let named = found.as_ref().map(|found| Page::of(found.iter(), page, size));
+        match named.clone().and_then(|named| self.configs.summaries_from_cache(named)) {
+            Some(summaries) => Ok(summaries),
+            None => Ok(self.configs.store.summaries(search, named.map(ids), page, size).await?),
+        }
     }
 
     /// The number of readable configurations in each namespace that has some.
@@ -159,7 +177,8 @@ impl Permitted<'_> {
     /// These ids, or without ids those of the readable configurations that a search finds, in parts for
     /// [`Permitted::export`].
     pub async fn export_parts(self, ids: &[i64], search: Search<'_>) -> Result<Vec<Vec<i64>>> {
-        let readable = if ids.is_empty() { self.readable_ids(search, false).await? } else { None };
+        let readable = if ids.is_empty() { self.found(search, false).await? } else { None };
+        let readable = readable.map(|found| found.iter().map(|(id, _)| *id).collect());
         Ok(self.configs.store.export_parts(ids, search, readable).await?)
     }
 

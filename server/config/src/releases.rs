@@ -45,6 +45,8 @@ pub struct Release {
 pub struct Item {
     /// The type of the formal version.
     pub file_type: Option<Arc<str>>,
+    /// The application of the formal version.
+    pub app_name: Option<Arc<str>>,
     /// The version for all clients that get none of the others.
     pub formal: Option<Release>,
     /// The beta release, and the addresses of the clients that get it.

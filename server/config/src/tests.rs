@@ -217,3 +217,35 @@ async fn a_beta_release_goes_to_the_addresses_of_its_last_publication() {
     let read = async |address: &'static str| read(&configs, "a", Reader { address, ..ANYBODY }).await.unwrap();
     assert_eq!((read("10.0.0.7").await, read("10.0.0.8").await), ("formal".to_owned(), "beta".to_owned()));
 }
+
+#[tokio::test]
+async fn pages_from_memory_are_those_of_the_database_after_every_change() {
+    let (home, configs) = configs().await;
+    let compare = async |count| {
+        let patterns = [("", ""), ("*b*", ""), ("a_b", ""), ("a%", "G"), ("*", "_"), ("A*", ""), ("a.b", "H")];
+        for (is_blur, (data_id, group)) in [false, true].into_iter().flat_map(|is| patterns.map(|it| (is, it))) {
+            let (search, all) = (Search { data_id, group, is_blur, ..Search::default() }, configs.for_user(None));
+            for page in 1..=3 {
+                let stored = configs.store.search(search, None, page, 2).await.unwrap();
+                assert_eq!(all.search(search, page, 2).await.unwrap(), stored, "{search:?}");
+                let stored = configs.store.summaries(search, None, page, 2).await.unwrap();
+                assert_eq!(all.summaries(search, page, 2).await.unwrap(), stored, "{search:?}");
+            }
+        }
+        let namespaces = serde_json::to_value(namespaces::all(&home.database).await.unwrap()).unwrap();
+        assert_eq!(namespaces[0]["configCount"], count);
+    };
+    for (count, data_id) in (1..).zip(["b", "a_b", "a.b", "Ab"]) {
+        configs.publish(&publication(data_id, "1"), &source(count)).await.unwrap();
+        compare(count).await;
+    }
+    let mut changed = publication("a.b", "2");
+    (changed.formal.app_name, changed.formal.file_type) = (Some("shop".to_owned()), Some("yaml".to_owned()));
+    configs.publish(&changed, &source(5)).await.unwrap();
+    compare(4).await;
+    configs.remove(&ConfigKey::new("b", "G", ""), &source(6)).await.unwrap();
+    configs.publish(&publication("b", "3"), &source(7)).await.unwrap();
+    compare(4).await;
+    configs.remove(&ConfigKey::new("a_b", "G", ""), &source(8)).await.unwrap();
+    compare(3).await;
+}

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use parking_lot::RwLock;
+use tandem_common::memo::Memo;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_raft::private;
 use tokio::sync::Semaphore;
@@ -25,6 +26,8 @@ use super::working_copy::WorkingCopy;
 
 /// Queries that run at a time, each on a thread of its own.
 const QUERIES_MAX: usize = 3;
+/// The results about names that are kept.
+const RESULTS_KEPT: usize = 8;
 /// A wrong content has the working copy replaced at most this often. That does not help if a snapshot has it, too.
 const SUSPICION_PERIOD: Duration = Duration::from_secs(600);
 
@@ -37,6 +40,10 @@ pub(super) struct Embedded {
     current: RwLock<Option<Arc<WorkingCopy>>>,
     /// Grows after every change.
     revision: AtomicU64,
+    /// Grows after a change of the names of configurations, or of namespaces.
+    names_revision: AtomicU64,
+    /// The results of queries that depend on nothing else.
+    about_names: Memo<Statement, Arc<[Row]>>,
     queries: Arc<Semaphore>,
     suspicion: Seldom,
 }
@@ -54,6 +61,8 @@ impl Embedded {
             next: AtomicU64::new(0),
             current: RwLock::default(),
             revision: AtomicU64::new(0),
+            names_revision: AtomicU64::new(0),
+            about_names: Memo::new(RESULTS_KEPT),
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),
             suspicion: Seldom::every(SUSPICION_PERIOD),
         })
@@ -66,6 +75,10 @@ impl Embedded {
 
     pub(super) fn revision(&self) -> u64 {
         self.revision.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn names_revision(&self) -> u64 {
+        self.names_revision.load(Ordering::SeqCst)
     }
 
     fn current(&self) -> Result<Arc<WorkingCopy>, DatabaseError> {
@@ -99,6 +112,15 @@ impl Embedded {
         self.checked(rows.await.map_err(DatabaseError::failed)??)
     }
 
+    pub(super) async fn query_names(&self, statement: Statement) -> Result<Arc<[Row]>, DatabaseError> {
+        let revision = self.names_revision();
+        if let Some(rows) = self.about_names.get(revision, &statement) {
+            return Ok(rows);
+        }
+        let rows = self.query(statement.clone()).await?;
+        Ok(self.about_names.keep(revision, statement, rows.into()))
+    }
+
     /// Runs a query on this thread.
     pub(super) fn look_up(&self, statement: &Statement) -> Result<Vec<Row>, DatabaseError> {
         self.checked(self.current()?.look_up(statement)?)
@@ -118,6 +140,9 @@ impl Embedded {
     /// Executes transactions of the log.
     pub(super) fn apply(&self, transactions: &[&[Statement]]) -> anyhow::Result<Vec<Outcome>> {
         let outcomes = self.current()?.apply(transactions)?;
+        if transactions.iter().copied().flatten().any(Statement::changes_names) {
+            self.names_revision.fetch_add(1, Ordering::SeqCst);
+        }
         self.revision.fetch_add(1, Ordering::SeqCst);
         Ok(outcomes)
     }
@@ -162,6 +187,7 @@ impl Embedded {
 
     fn put(&self, next: Option<Arc<WorkingCopy>>) {
         let former = std::mem::replace(&mut *self.current.write(), next);
+        self.names_revision.fetch_add(1, Ordering::SeqCst);
         self.revision.fetch_add(1, Ordering::SeqCst);
         drop(former);
     }

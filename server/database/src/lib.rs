@@ -244,6 +244,23 @@ impl Database {
         }
     }
 
+    /// As [`Database::query`], for a result that depends only on the namespaces and on which configurations exist. The embedded
+    /// database keeps it until they change.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn query_names(&self, statement: Statement) -> Result<Arc<[Row]>, DatabaseError> {
+        match &self.pool {
+            Pool::Embedded(embedded) => within(embedded.query_names(statement)).await,
+            Pool::Shared(_) => Ok(self.query(statement).await?.into()),
+        }
+    }
+
+    /// As [`Database::revision`], for those changes alone.
+    pub fn names_revision(&self) -> Option<u64> {
+        self.embedded().ok().map(Embedded::names_revision)
+    }
+
     /// A number that grows after every change of an embedded database. `None` for a server, where others write as well.
     pub fn revision(&self) -> Option<u64> {
         match &self.pool {

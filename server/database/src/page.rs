@@ -20,10 +20,11 @@ pub struct Page<T> {
 
 impl<T> Page<T> {
     /// A page of a list in memory; pages count from 1.
-    pub fn of(all: Vec<T>, page: i32, size: i32) -> Self {
+    pub fn of(all: impl IntoIterator<Item = T, IntoIter: ExactSizeIterator>, page: i32, size: i32) -> Self {
+        let all = all.into_iter();
         let (count, size) = (all.len(), size.max(1).unsigned_abs() as usize);
         let before = (page.max(1).unsigned_abs() as usize - 1).saturating_mul(size);
-        let page_items = all.into_iter().skip(before).take(size).collect();
+        let page_items = all.skip(before).take(size).collect();
         Page { total_count: count as i64, page_number: page, pages_available: count.div_ceil(size) as i64, page_items }
     }
 

@@ -14,7 +14,7 @@ const FOUND_BYTES_MAX: usize = 64 << 20;
 const KEPT_BYTES_MAX: usize = 2 << 10;
 
 /// A value of a column or of a placeholder.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Value {
     /// No value.
     Null,
@@ -73,7 +73,7 @@ impl<T: Into<Value>> From<Option<T>> for Value {
 }
 
 /// An SQL statement with the values of its placeholders.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Statement {
     pub(super) text: Cow<'static, str>,
@@ -120,6 +120,14 @@ impl Statement {
     /// Whether it names a table of users, roles or permissions.
     pub(super) fn names_rights(&self) -> bool {
         [" users", " roles", " permissions"].iter().any(|table| self.text.contains(table))
+    }
+
+    /// Whether it may add or remove a configuration, or change a namespace. No update renames a configuration.
+    pub(super) fn changes_names(&self) -> bool {
+        let text = &self.text;
+        text.starts_with("INSERT INTO config_info ")
+            || text.starts_with("DELETE FROM config_info ")
+            || text.contains(" tenant_info")
     }
 
     pub(super) fn is_kept(&self) -> bool {

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use tandem_auth::resource::{self, Action, Kind};
 use tandem_auth::{Denied, User};
+use tandem_common::name_index::Search;
 use tandem_naming::model::validate::{group_of, name_of};
 use tandem_naming::model::{Service, ServiceId};
+use tandem_naming::read::selection::{Selected, Selection, retain};
 
 use super::NamingService;
 
@@ -34,9 +36,35 @@ impl NamingService {
     /// # Errors
     /// If the user has no permission to read any service there.
     pub fn readable(&self, user: Option<&User>, namespace: &str) -> Result<Option<Vec<Arc<Service>>>, Denied> {
-        user.map_or(Ok(()), |user| user.check_some(Kind::Service, Some(namespace), Action::Read))?;
-        let mut services = self.parts.registry.namespace(namespace);
+        let (user, mut services) = (limited(user, namespace)?, self.parts.registry.namespace(namespace));
         services.iter_mut().for_each(|services| services.retain(|service| may_read(user, service.id())));
         Ok(services)
     }
+
+    /// The services of a list that a search finds and a user may read. `None` if the namespace has no service.
+    ///
+    /// # Errors
+    /// As [`NamingService::readable`].
+    pub fn listed(
+        &self,
+        user: Option<&User>,
+        selection: &Selection,
+        search: Option<&Search>,
+    ) -> Result<Option<Selected>, Denied> {
+        let user = limited(user, &selection.namespace)?;
+        let services = self.parts.registry.select(selection, search);
+        Ok(services.map(|all| if user.is_some() { retain(&all, |it| may_read(user, it.id())) } else { all }))
+    }
+
+    /// Whether [`NamingService::listed`] need not look at every service.
+    pub fn has_at_hand(&self, user: Option<&User>, selection: &Selection) -> bool {
+        user.is_none_or(|user| user.may_all(Kind::Service, &selection.namespace, Action::Read))
+            && self.parts.registry.keeps(selection)
+    }
+}
+
+/// The user, unless it may read all services of the namespace.
+fn limited<'a>(user: Option<&'a User>, namespace: &str) -> Result<Option<&'a User>, Denied> {
+    let user = user.filter(|user| !user.may_all(Kind::Service, namespace, Action::Read));
+    user.map(|user| user.check_some(Kind::Service, Some(namespace), Action::Read).map(|()| user)).transpose()
 }

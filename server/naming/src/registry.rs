@@ -8,11 +8,13 @@ use indexmap::IndexMap;
 use parking_lot::{Mutex, RwLock};
 use smol_str::SmolStr;
 use tandem_common::clock::now_ms;
+use tandem_common::name_index::Search;
 use tokio::sync::watch;
 
 use super::changes::{Announcer, Change, Changes};
 use super::model::removals::Absent;
 use super::model::{Instance, InstanceKey, Override, Overrides, Service, ServiceId, ServiceState};
+use super::read::selection::{Selected, Selection, Selections};
 use super::read::stamps::Stamps;
 use super::write::instances::new_service;
 
@@ -34,6 +36,7 @@ pub struct Registry {
     announcer: Announcer,
     /// Counts the services that were created or removed.
     names: watch::Sender<u64>,
+    selections: Selections,
     stamps: Arc<Stamps>,
 }
 
@@ -155,6 +158,17 @@ impl Registry {
         Some(self.table.read().namespaces.get(namespace)?.values().cloned().collect())
     }
 
+    /// The services of a list that a search finds, or all of them. `None` if the namespace has no service.
+    pub fn select(&self, selection: &Selection, search: Option<&Search>) -> Option<Selected> {
+        let index = self.selections.get(selection, || self.namespace(&selection.namespace))?;
+        Some(search.map_or_else(|| index.all(), |search| index.find(search)))
+    }
+
+    /// Whether a selection is kept from an earlier list.
+    pub fn keeps(&self, selection: &Selection) -> bool {
+        self.selections.get(selection, || None).is_some()
+    }
+
     /// All namespaces that were ever used, in order of first use.
     pub fn namespaces(&self) -> Vec<SmolStr> {
         self.table.read().namespaces.keys().cloned().collect()
@@ -181,7 +195,7 @@ impl Registry {
             let removals = self.absent.lock().take(id);
             let state = ServiceState { removals, overrides: self.overrides(id), ..new() };
             let service = Arc::new(Service::new(id.clone(), state));
-            self.names.send_modify(|count| *count += 1);
+            self.note_new_names();
             namespaces.entry(id.namespace.clone()).or_default().insert(id.name.clone(), Arc::clone(&service));
             service
         };
@@ -203,9 +217,7 @@ impl Registry {
             let mut state = service.write();
             if !service.is_removed() {
                 let (result, what) = change(&mut state);
-                if what != Change::default() {
-                    service.forget_view(what.is_health_alone());
-                }
+                self.note_change(&service, &state, what);
                 drop(state);
                 self.announce(service.id(), what);
                 return result;
@@ -220,15 +232,28 @@ impl Registry {
         let (result, what, removed) = {
             let mut state = service.write();
             let (result, what) = change(&mut state);
-            if what != Change::default() {
-                service.forget_view(what.is_health_alone());
-            }
+            self.note_change(service, &state, what);
             (result, what, service.is_removed())
         };
         if !removed {
             self.announce(service.id(), what);
         }
         result
+    }
+
+    /// Drops what readers have derived from the former state.
+    fn note_change(&self, service: &Service, state: &ServiceState, what: Change) {
+        if what != Change::default() {
+            service.forget_view(what.is_health_alone());
+        }
+        if service.note_filling(state) {
+            self.selections.forget();
+        }
+    }
+
+    fn note_new_names(&self) {
+        self.names.send_modify(|count| *count += 1);
+        self.selections.forget();
     }
 
     fn announce(&self, id: &ServiceId, what: Change) {
@@ -296,7 +321,7 @@ impl Registry {
                 return None;
             }
             service.mark_removed();
-            self.names.send_modify(|count| *count += 1);
+            self.note_new_names();
             self.absent.lock().keep(id, state.removals.clone(), now_ms());
             namespace.remove(&id.name);
             if let Ok(entry) = by_id.find_entry(id.kept_hash(), |service| service.id() == id) {
@@ -327,6 +352,35 @@ impl Registry {
 mod tests {
     use super::*;
     use crate::model::Instance;
+
+    #[test]
+    fn a_kept_list_follows_creations_fillings_and_removals() {
+        let registry = Registry::new();
+        let listed = |only_filled| {
+            let order = crate::read::selection::Order::Names;
+            let services =
+                registry.select(&Selection { namespace: "public".into(), group: None, only_filled, order }, None);
+            String::from_iter(services.unwrap_or_default().iter().map(|service| &service.id().name[3..]))
+        };
+        let instance = Instance { ip: "10.0.0.1".into(), ..Instance::default() };
+        let set = |name: &str, is_filled: bool| {
+            let change = |state: &mut ServiceState| {
+                state.ephemeral = Default::default();
+                if is_filled {
+                    state.ephemeral.insert(instance.clone());
+                }
+                ((), Change { ephemeral_local: true, ..Change::default() })
+            };
+            registry.upsert(&ServiceId::new("public", format!("g@@{name}")), || ServiceState::new("g"), change);
+            [listed(false), listed(true)]
+        };
+        assert_eq!(set("b", true), ["b", "b"]);
+        assert_eq!(set("a", false), ["ab", "b"]);
+        assert_eq!(set("a", true), ["ab", "ab"]);
+        assert_eq!(set("b", false), ["ab", "a"]);
+        registry.remove(&ServiceId::new("public", "g@@a"));
+        assert_eq!([listed(false), listed(true)], ["b", ""]);
+    }
 
     #[test]
     fn a_registration_survives_a_concurrent_removal() {

@@ -4,6 +4,7 @@
 //! # Layout
 //! - [`server`]: the port; each TCP connection is one client
 //! - [`tls`]: TLS beside plain text on that port
+//! - `intake`, `outlet`: read a connection in portions; send its frames together
 //! - `calls`: limits the memory of open calls
 //! - `turns`: shares the processors between the addresses of clients
 //! - `client`: the state of a connected client, and what ends with it
@@ -17,6 +18,7 @@ mod client;
 mod conversation;
 mod intake;
 mod outbox;
+mod outlet;
 mod patterns;
 mod requests;
 pub mod server;

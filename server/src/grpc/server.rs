@@ -3,9 +3,11 @@
 //! The limits are those of the HTTP port, whose budgets this port shares.
 
 use std::future::poll_fn;
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -25,6 +27,7 @@ use tracing::{debug, warn};
 use super::calls::{Admission, Calls, STREAMS_MAX};
 use super::client::Client;
 use super::intake::{Intake, Portioned};
+use super::outlet::Outlet;
 use super::patterns::Patterns;
 use super::silence::Clients;
 use super::tls::{self, Tls};
@@ -57,6 +60,15 @@ struct Server {
     waiters: Arc<Waiters>,
     clients: Arc<Clients>,
     turns: TurnsByAddress,
+}
+
+/// The stream of a connection.
+type Wire = Outlet<Portioned<tls::Stream>>;
+
+/// A connection after its handshakes.
+struct Begun {
+    connection: Box<Connection<Wire, Bytes>>,
+    outlet: Wire,
 }
 
 /// Serves until `shutdown` completes. Then it asks the clients to connect to other nodes.
@@ -143,24 +155,31 @@ async fn begin(
     intake: &Intake,
     server: &Server,
     stop: &CancellationToken,
-) -> Option<Box<Connection<Portioned<tls::Stream>, Bytes>>> {
+) -> Option<Begun> {
     let handshakes = async {
         let stream = tls::accept(stream, server.tls.as_ref()).await?;
         let mut http2 = http2::server();
         http2.max_concurrent_streams(STREAMS_MAX).header_table_size(HEADER_TABLE_BYTES);
         http2.max_header_list_size(HEADER_BYTES_MAX).max_send_buffer_size(UNSENT_BYTES_MAX);
-        anyhow::Ok(Box::new(http2.handshake(intake.limit(stream)).await?))
+        let outlet = Outlet::new(intake.limit(stream));
+        let mut handshake = http2.handshake(outlet.clone());
+        let connection = poll_fn(|context| sending(handshake.poll_unpin(context), &outlet, context)).await??;
+        anyhow::Ok(Begun { connection: Box::new(connection), outlet })
     };
     let begun = stop.run_until_cancelled(timeout(server.node.settings.limits.idle, handshakes)).await?;
     begun.unwrap_or_else(|late| Err(late.into())).inspect_err(|error| debug!(%peer, %error, "handshake failed")).ok()
 }
 
+/// Sends what `h2` has written, once it has nothing else to do.
+fn sending<T>(polled: Poll<T>, outlet: &Wire, context: &mut Context<'_>) -> Poll<io::Result<T>> {
+    if polled.is_pending() {
+        ready!(outlet.poll_send(context))?;
+    }
+    polled.map(Ok)
+}
+
 /// Serves the calls of a client until its connection ends.
-async fn exchange(
-    mut connection: Box<Connection<Portioned<tls::Stream>, Bytes>>,
-    intake: &Intake,
-    client: &Arc<Client>,
-) {
+async fn exchange(Begun { mut connection, outlet }: Begun, intake: &Intake, client: &Arc<Client>) {
     let (mut calls, mut stream) = (Calls::new(client), None);
     loop {
         let mut has_waited = false;
@@ -170,9 +189,9 @@ async fn exchange(
                 has_waited = true;
                 intake.allow_more(context);
             }
-            polled
+            sending(polled, &outlet, context)
         });
-        let Some(call) = next.await else { return };
+        let Ok(Some(call)) = next.await else { return };
         if !calls.count(has_waited) {
             return client.hang_up("its address has too many calls at once");
         }

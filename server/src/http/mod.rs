@@ -16,6 +16,7 @@
 //! - `forward`: hands a request to the owner of its service
 //! - `request`, [`response`]: what controllers take and give; `rest_result`: the envelope of the core and console
 //!   APIs
+//! - `listing`: lists of services
 //! - `streams`: bodies that are too large for memory
 //! - `headers`: the headers of a request
 //! - `params`: required, optional and Spring-bound parameters
@@ -37,6 +38,7 @@ pub mod guard;
 pub(crate) mod headers;
 pub mod https;
 mod later;
+mod listing;
 pub(crate) mod operators;
 pub(crate) mod params;
 pub mod peers;

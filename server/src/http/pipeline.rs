@@ -179,7 +179,7 @@ fn with_type(request: &Request, response: Response) -> Response {
 
 pub(super) async fn call(node: &Arc<Node>, route: &Route, request: &Request) -> Result<Response, ApiError> {
     match route.reads_all {
-        true => Box::pin(of_everything(node, route, request)).await,
+        true => Box::pin(of_everything(node, request, (route.handler)(node, request))).await,
         false => (route.handler)(node, request).await,
     }
 }
@@ -222,12 +222,12 @@ fn sandboxed(mut response: Response) -> Response {
 
 /// Writes an answer that contains all data of the node. Clients get such answers one at a time: a few of them at once
 /// would delay all beats.
-async fn of_everything(node: &Arc<Node>, route: &Route, request: &Request) -> Result<Response, ApiError> {
+pub(super) async fn of_everything<T>(node: &Node, request: &Request, work: impl Future<Output = T>) -> T {
     let _turn = match request.is_member {
         true => None,
         false => node.reads_of_all.acquire().await.ok(),
     };
-    tasks::apart((route.handler)(node, request)).await
+    tasks::apart(work).await
 }
 
 /// Checks the path against the context path and the firewall, and reads the parameters.

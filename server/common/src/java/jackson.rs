@@ -266,6 +266,10 @@ fn text(token: &str) -> Option<Cow<'_, str>> {
         }
 
         fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<String, E> {
+            // The strict check is many times as fast as the search for invalid parts.
+            if let Ok(text) = str::from_utf8(bytes) {
+                return Ok(text.to_owned());
+            }
             let mut text = String::with_capacity(bytes.len());
             for chunk in bytes.utf8_chunks() {
                 text.push_str(chunk.valid());

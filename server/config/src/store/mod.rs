@@ -6,7 +6,7 @@
 //! - `room`: the limits on those releases
 //! - `place`: the rows of a configuration in the layout of this database; `twin`: the second one in the default namespace
 //! - `dating`: the time of a row
-//! - [`search`]: lists, details, export
+//! - [`search`]: lists, details, export; `names`: searches in memory
 //! - [`history`]: former versions; `attributes`: their types, descriptions and tags
 //! - [`capacity`]: limits and use of groups and namespaces
 //! - `read`: the versions of one configuration, or of all, for the cache
@@ -15,6 +15,7 @@ mod attributes;
 pub mod capacity;
 mod dating;
 pub mod history;
+pub(crate) mod names;
 mod place;
 mod read;
 pub(crate) mod remove;
@@ -46,12 +47,14 @@ pub struct Store {
     has_met_public: Arc<AtomicBool>,
     /// The turns of [`Store::turn_for_releases`], by the hash of a configuration.
     release_turns: Arc<[tokio::sync::Mutex<()>; 32]>,
+    indexes: Arc<names::Indexes>,
 }
 
 impl Store {
     /// The configurations of this database.
     pub fn new(database: Arc<Database>) -> Self {
-        Store { database, has_met_public: Arc::default(), release_turns: Arc::default() }
+        let indexes = Arc::new(names::Indexes::new(names::INDEXES_KEPT));
+        Store { database, has_met_public: Arc::default(), release_turns: Arc::default(), indexes }
     }
 
     /// Waits for changes by the consensus log, and returns all since the last call.

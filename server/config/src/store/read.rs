@@ -149,7 +149,10 @@ impl Store {
         let Some(mut release) = self.release(key, &row, has_content)? else { return Ok(()) };
         release.content = release.content.filter(|_| keeps_content);
         match audience {
-            Audience::Formal => (item.file_type, item.formal) = (row.optional("type")?, Some(release)),
+            Audience::Formal => {
+                (item.file_type, item.app_name) = (row.optional("type")?, row.optional("app_name")?);
+                item.formal = Some(release);
+            }
             Audience::Beta(clients) => item.beta = Some((release, addresses(&clients))),
             Audience::Tag(tag) => drop(item.tags.insert(tag, release)),
             Audience::Labels(rule) => drop(item.by_labels.insert(rule, release)),
@@ -159,18 +162,19 @@ impl Store {
 
     /// The query for the releases in a table that meet a condition.
     fn select(&self, table: &str, with_content: bool, condition: &str) -> String {
-        let (name, clients, file_type) = match table {
-            FORMAL => ("''", "''", "type"),
-            BETA => ("''", "beta_ips", "NULL"),
-            TAG => ("''", "tag_id", "NULL"),
-            _ => ("gray_name", "gray_rule", "NULL"),
+        let (name, clients) = match table {
+            FORMAL => ("''", "''"),
+            BETA => ("''", "beta_ips"),
+            TAG => ("''", "tag_id"),
+            _ => ("gray_name", "gray_rule"),
         };
+        let of_formal = if table == FORMAL { "type, app_name" } else { "NULL AS type, NULL AS app_name" };
         let (place, data_key) = (TABLES.iter().take_while(|it| **it != table).count(), self.layout().key_of(table));
         // MySQL reads a content to tell its length.
         let bytes = if matches!(table, TAG | GRAY) { "octet_length(content)" } else { "0" };
         let content = if with_content { "content" } else { "NULL" };
         format!(
-            "SELECT {place} AS place, id, {name} AS name, {clients} AS clients, {file_type} AS type, {data_key} AS data_key, \
+            "SELECT {place} AS place, id, {name} AS name, {clients} AS clients, {of_formal}, {data_key} AS data_key, \
              {bytes} AS bytes, {content} AS content, {COLUMNS} FROM {table} a WHERE {condition}"
         )
     }

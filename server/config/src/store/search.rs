@@ -1,6 +1,7 @@
 //! Lists of configurations, and all that is known of one (compat/spec/config-auth-console.md §2.3, §2.4).
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use serde::Serialize;
 use tandem_common::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
@@ -8,6 +9,7 @@ use tandem_database::layout::{GRAY, GrayRule, Layout};
 use tandem_database::page::Page;
 use tandem_database::{DatabaseError, Row, Statement, sql};
 
+use super::names::Named;
 use super::write::{Formal, placeholders};
 use super::{KEY, Store, of_key};
 use crate::archive;
@@ -160,26 +162,29 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn matching(&self, search: Search<'_>) -> Result<HashSet<ConfigKey>, DatabaseError> {
-        Ok(self.keys(search, false).await?.into_iter().map(|(_, key)| key).collect())
+        Ok(self.keys(search, false).await?.iter().map(|(_, key)| key.clone()).collect())
     }
 
     /// Ids and names of all that a search finds, in the order of names or of creation.
-    pub(crate) async fn keys(
-        &self,
-        search: Search<'_>,
-        is_by_name: bool,
-    ) -> Result<Vec<(i64, ConfigKey)>, DatabaseError> {
+    pub(crate) async fn keys(&self, search: Search<'_>, is_by_name: bool) -> Result<Arc<[Named]>, DatabaseError> {
+        match self.find_in_memory(search, is_by_name).await? {
+            Some(found) => Ok(found),
+            None => Ok(self.query_keys(search, is_by_name).await?.into()),
+        }
+    }
+
+    pub(super) async fn query_keys(&self, search: Search<'_>, is_by_name: bool) -> Result<Vec<Named>, DatabaseError> {
         let ((condition, bind), order) = (search.condition(self.layout()), order(is_by_name));
         let text = format!("SELECT id, data_id, group_id, tenant_id FROM config_info a {condition} {order}");
         self.ids_and_keys(bind(sql(text))).await
     }
 
     /// Ids and names of the configurations with these ids.
-    pub(crate) async fn keys_of(&self, ids: &[i64]) -> Result<Vec<(i64, ConfigKey)>, DatabaseError> {
+    pub(crate) async fn keys_of(&self, ids: &[i64]) -> Result<Vec<Named>, DatabaseError> {
         self.ids_and_keys(chosen("id, data_id, group_id, tenant_id", ids, Search::default(), self.layout())?).await
     }
 
-    async fn ids_and_keys(&self, statement: Statement) -> Result<Vec<(i64, ConfigKey)>, DatabaseError> {
+    async fn ids_and_keys(&self, statement: Statement) -> Result<Vec<Named>, DatabaseError> {
         let rows = self.database.query(statement.of_any_size()).await?;
         rows.iter().map(|row| Ok((row.integer("id")?, self.key(row)?))).collect()
     }
@@ -192,6 +197,8 @@ impl Store {
         (page, size): (i32, i32),
         read: impl Fn(&Row) -> Result<T, DatabaseError>,
     ) -> Result<Page<T>, DatabaseError> {
+        // With its pattern, a database would search the index of names for rows that it can find by their ids.
+        let search = if ids.is_some() { Search { tenant: search.tenant, ..Search::default() } } else { search };
         let ((condition, bind), order) = (search.condition(self.layout()), order(is_by_name));
         let select = |what: &str, rest: &str| bind(sql(format!("SELECT {what} FROM config_info a {condition} {rest}")));
         let Some(Page { total_count, page_number, pages_available, page_items: ids }) = ids else {
@@ -208,7 +215,7 @@ impl Store {
     }
 
     /// A page of the configurations that a search finds; pages count from 1.
-    /// `ids` is that page, if permissions have decided it already.
+    /// `ids` is that page, if the caller has chosen its configurations already.
     ///
     /// # Errors
     /// Those of the database.
@@ -221,7 +228,6 @@ impl Store {
     ) -> Result<Page<Listed>, DatabaseError> {
         let layout = self.layout();
         let columns = "a.id, a.data_id, a.group_id, a.tenant_id, a.app_name, a.content, a.md5, a.type";
-        let has_type = !search.is_blur && search.config_tags.is_empty();
         let listed = |row: &Row| {
             Ok(Listed {
                 id: row.integer("id")?.to_string(),
@@ -231,7 +237,7 @@ impl Store {
                 md5: None,
                 tenant: layout.namespace(&row.text("tenant_id")?).to_owned(),
                 app_name: optional(row, "app_name")?,
-                file_type: if has_type { optional(row, "type")? } else { None },
+                file_type: if search.shows_types() { optional(row, "type")? } else { None },
                 beta_ips: None,
                 encrypted_data_key: String::new(),
             })
@@ -287,16 +293,16 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn detail(&self, key: &ConfigKey) -> Result<Option<Detail>, DatabaseError> {
-        let text_of_tags = "SELECT tag_name FROM config_tags_relation WHERE data_id = ? AND group_id = ? AND tenant_id = ? ORDER BY nid";
+        let text_of_tags = "SELECT tag_name FROM config_tags_relation WHERE id = ? ORDER BY nid";
         let columns = "id, data_id, group_id, tenant_id, app_name, content, md5, type, c_desc, c_use, effect, c_schema, src_user, src_ip";
         let (layout, key) = (self.layout(), &self.stored(key).await?);
         let data_key = layout.key_of("config_info");
         let statement = sql(format!(
             "SELECT {columns}, {data_key} AS data_key, TO_MILLIS(gmt_modified) AS modified FROM config_info WHERE {KEY}"
         ));
-        let rows = self.database.query(of_key(statement, key)).await?;
+        let rows = self.database.look_up(of_key(statement, key)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
-        let tags = self.database.query(of_key(sql(text_of_tags), key)).await?;
+        let tags = self.database.look_up(sql(text_of_tags).bind(row.integer("id")?)).await?;
         let tags = tags.iter().map(|row| text(row, "tag_name")).collect::<Result<Vec<_>, _>>()?;
         // Official nodes give the time of the last change for both.
         let modified = row.integer("modified")?;
@@ -454,6 +460,11 @@ fn chosen(columns: &str, ids: &[i64], search: Search<'_>, layout: &Layout) -> Re
 }
 
 impl Search<'_> {
+    /// Whether official nodes list the types of what it finds.
+    pub(crate) fn shows_types(self) -> bool {
+        !self.is_blur && self.config_tags.is_empty()
+    }
+
     /// The condition, and what binds its values. Unlike official nodes a pattern never matches other namespaces: `*`
     /// would show the configurations of all.
     fn condition(self, layout: &Layout) -> (String, impl Fn(Statement) -> Statement + use<>) {

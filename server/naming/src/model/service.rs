@@ -1,5 +1,6 @@
 //! A service: its clusters, its two instance lists and its own settings.
 
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,8 +15,9 @@ use super::removals::Removals;
 use super::{Instance, InstanceKey, Instances, Metadata, Overrides, ServiceId};
 use crate::clients::connected::Connected;
 use crate::expiry::beat_grace::BeatGrace;
+use crate::read::host::{Hosts, WrittenHost};
 use crate::read::service_checksum;
-use crate::read::view::ServiceView;
+use crate::read::view::{ServiceView, shown_in_order};
 
 /// A service. Its lock is held for a few assignments and never across an await.
 #[derive(Debug)]
@@ -25,20 +27,45 @@ pub struct Service {
     /// Set under the lock when the registry removes the service, so that a waiting writer does not write into a removed
     /// service.
     removed: AtomicBool,
-    /// The view for readers, built on demand after a change. Cleared and filled under the lock.
-    view: Mutex<Option<Arc<ServiceView>>>,
+    /// Whether it has an instance. Set under the lock.
+    filled: AtomicBool,
+    /// The forms for readers, built on demand after a change. Cleared and filled under the lock.
+    forms: Mutex<Forms>,
     /// The checksum that lists show while it is older than the state. Official Nacos computes it when lists or settings
     /// change and in its reports, but not when only the health of an instance changes.
     shown_checksum: Mutex<Option<String>>,
+}
+
+#[derive(Debug, Default)]
+struct Forms {
+    view: Option<Arc<ServiceView>>,
+    hosts: Option<Arc<Hosts>>,
+    counts: Option<Arc<Counts>>,
+    ordered: Option<Arc<Ordered>>,
+}
+
+/// The instances that readers see by cluster, in the order of official nodes.
+pub(crate) type Ordered = HashMap<String, Vec<Instance>>;
+
+/// The numbers that lists of services show.
+#[derive(Debug)]
+pub struct Counts {
+    /// Clusters with instances.
+    pub clusters: usize,
+    /// Instances.
+    pub all: usize,
+    /// Healthy instances.
+    pub healthy: usize,
 }
 
 impl Service {
     pub(crate) fn new(id: ServiceId, state: ServiceState) -> Self {
         Service {
             id,
+            filled: AtomicBool::new(state.is_filled()),
             state: RwLock::new(state),
             removed: AtomicBool::new(false),
-            view: Mutex::default(),
+            forms: Mutex::default(),
             shown_checksum: Mutex::default(),
         }
     }
@@ -67,9 +94,20 @@ impl Service {
         self.removed.store(true, Ordering::Release);
     }
 
+    /// Whether it has an instance.
+    pub(crate) fn is_filled(&self) -> bool {
+        self.filled.load(Ordering::SeqCst)
+    }
+
+    /// Notes after a change whether it has an instance. Returns whether that is new.
+    pub(crate) fn note_filling(&self, state: &ServiceState) -> bool {
+        let is_filled = state.is_filled();
+        is_filled != self.is_filled() && is_filled != self.filled.swap(is_filled, Ordering::SeqCst)
+    }
+
     /// Drops the view after a change. The shown checksum stays if only the health of an instance changed.
     pub(crate) fn forget_view(&self, only_health: bool) {
-        *self.view.lock() = None;
+        *self.forms.lock() = Forms::default();
         if !only_health {
             self.refresh_checksum();
         }
@@ -80,7 +118,7 @@ impl Service {
     pub fn keep_checksum(&self, state: &ServiceState) {
         let mut shown = self.shown_checksum.lock();
         if shown.is_none() {
-            let view = self.view.lock();
+            let view = self.forms.lock().view.clone();
             *shown =
                 Some(view.as_ref().map_or_else(|| service_checksum::of(&self.id, state), |view| view.checksum.clone()));
         }
@@ -98,14 +136,46 @@ impl Service {
 
     /// The view for readers: the serialised instances in Nacos' order, and the checksum.
     pub fn view(&self) -> Arc<ServiceView> {
-        if let Some(view) = self.view.lock().as_ref() {
-            return Arc::clone(view);
+        self.form(|forms| &mut forms.view, |state| ServiceView::new(&self.id, state))
+    }
+
+    /// The instances for `/v2` and `/v3`.
+    pub(crate) fn hosts(&self) -> Arc<Hosts> {
+        let write = |state: &ServiceState| {
+            let all = state.all_shown().map(|instance| WrittenHost::of(&instance)).collect();
+            Hosts { all, is_enabled: state.enabled, protection: state.protection() }
+        };
+        self.form(|forms| &mut forms.hosts, write)
+    }
+
+    /// Counts what readers see.
+    pub fn counts(&self) -> Arc<Counts> {
+        let count = |state: &ServiceState| Counts {
+            clusters: state.used_clusters().len(),
+            all: state.all_shown().count(),
+            healthy: state.all_shown().filter(|instance| instance.healthy).count(),
+        };
+        self.form(|forms| &mut forms.counts, count)
+    }
+
+    /// Copies of the instances for pages. A heartbeat is no change, so they lack later ones.
+    pub(crate) fn ordered(&self) -> Arc<Ordered> {
+        let copy = |state: &ServiceState| {
+            let clusters = shown_in_order(state).into_iter();
+            clusters.map(|(name, all)| (name.to_owned(), all.into_iter().map(Cow::into_owned).collect())).collect()
+        };
+        self.form(|forms| &mut forms.ordered, copy)
+    }
+
+    fn form<T>(&self, place: fn(&mut Forms) -> &mut Option<Arc<T>>, build: impl FnOnce(&ServiceState) -> T) -> Arc<T> {
+        if let Some(form) = place(&mut self.forms.lock()) {
+            return Arc::clone(form);
         }
-        // Locked before the view, as writers do. While it is locked, no writer can drop the view.
+        // Locked before the forms, as writers do. While it is locked, no writer can drop them.
         let state = self.read();
-        let view = Arc::new(ServiceView::new(&self.id, &state));
-        *self.view.lock() = Some(Arc::clone(&view));
-        view
+        let form = Arc::new(build(&state));
+        *place(&mut self.forms.lock()) = Some(Arc::clone(&form));
+        form
     }
 }
 
@@ -221,6 +291,10 @@ impl ServiceState {
     pub fn has_instances(&self, ephemeral: bool) -> bool {
         let list = self.instances(ephemeral);
         !list.is_empty() || list.connected().is_some_and(|connected| !connected.is_empty())
+    }
+
+    fn is_filled(&self) -> bool {
+        self.has_instances(true) || self.has_instances(false)
     }
 
     /// Whether an ephemeral instance has left this address lately.

@@ -10,8 +10,6 @@
 
 use std::net::Ipv4Addr;
 
-use tandem_common::java;
-
 use super::{Instance, InstanceKey, ServiceId};
 use crate::datum::keys::SWITCHES;
 use crate::error::NamingError;
@@ -39,16 +37,13 @@ pub fn split_group(grouped: &str) -> Option<(&str, &str)> {
 
 /// The group of a grouped name. Empty if there is none.
 pub fn group_of(grouped: &str) -> &str {
-    java::split(grouped, SPLITTER).first().copied().unwrap_or_default()
+    grouped.split(SPLITTER).next().unwrap_or_default()
 }
 
 /// The name without its group. Official Nacos fails for names that end with the separator (`x@@`). Here their name is
 /// empty (compat/DIFFERENCES.md).
 pub fn name_of(grouped: &str) -> &str {
-    if !grouped.contains(SPLITTER) {
-        return grouped;
-    }
-    java::split(grouped, SPLITTER).get(1).copied().unwrap_or_default()
+    grouped.split(SPLITTER).nth(1).unwrap_or(grouped)
 }
 
 /// The official `checkServiceNameFormat`.

@@ -5,17 +5,19 @@ use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
 use tandem_common::java::jackson;
+use tandem_common::name_index::{Pattern, Search};
 
 use super::catalog_responses::{
     CatalogCluster, CatalogService, FullInstance, InstancePage, ServiceCounts, ServiceDetail, ServicePage,
     ServiceWithHosts,
 };
+use super::selection::{Order, Selected, Selection, retain};
 use super::view::shown_in_order;
 use crate::error::NamingError;
 use crate::json::JsonBuffer;
 use crate::model::health_checker::Secrets;
-use crate::model::validate::{group_of, ipv4, name_of};
-use crate::model::{Cluster, Service, ServiceState};
+use crate::model::validate::ipv4;
+use crate::model::{Cluster, Instance, Service};
 
 /// Maximum memory of a client's regular expression when it is compiled, bytes. It also limits the time.
 const EXPRESSION_BYTES_MAX: usize = 1 << 20;
@@ -36,9 +38,9 @@ pub(crate) fn catalog_cluster(json: &mut JsonBuffer, service: &str, name: &str, 
 }
 
 /// `GET catalog/instances`: one page of a cluster's instances.
-pub fn instances_page(state: &ServiceState, cluster: &str, page: i32, size: i32) -> Result<Vec<u8>, NamingError> {
-    let instances: Vec<_> =
-        shown_in_order(state).into_iter().filter(|(name, _)| *name == cluster).flat_map(|(_, all)| all).collect();
+pub fn instances_page(service: &Service, cluster: &str, page: i32, size: i32) -> Result<Vec<u8>, NamingError> {
+    let ordered = service.ordered();
+    let instances = ordered.get(cluster).map_or(&[][..], Vec::as_slice);
     let count = i64::try_from(instances.len()).unwrap_or(i64::MAX);
     // The products wrap around, as in Java. Only the start is kept from being negative.
     let start = i64::from(page.wrapping_sub(1).wrapping_mul(size)).clamp(0, count);
@@ -48,10 +50,10 @@ pub fn instances_page(state: &ServiceState, cluster: &str, page: i32, size: i32)
     }
     let place = |index: i64| usize::try_from(index).unwrap_or_default();
     let shown = instances.get(place(start)..place(end)).unwrap_or_default();
-    Ok(jackson::to_vec(&InstancePage {
-        list: shown.iter().map(|instance| FullInstance::of(instance)).collect(),
-        count,
-    }))
+    let state = service.read();
+    let last_beat = |copy: &Instance| state.instances(copy.ephemeral).get(&copy.key()).unwrap_or(copy).last_beat;
+    let list = shown.iter().map(|copy| FullInstance::of(copy).with_last_beat(last_beat(copy))).collect();
+    Ok(jackson::to_vec(&InstancePage { list, count }))
 }
 
 /// Compiles a Java regular expression that must match a whole text.
@@ -87,29 +89,43 @@ pub struct ServicesQuery<'a> {
     pub only_filled: bool,
 }
 
-/// A page of these services, and the number of matches. `None` stands for an unknown namespace.
+impl ServicesQuery<'_> {
+    /// The services that it asks for, before its search.
+    pub fn selection(&self, order: Order) -> Selection {
+        Selection { namespace: self.namespace.into(), group: None, only_filled: self.only_filled, order }
+    }
+
+    /// Its search, if that is for a name and needs no regular expression.
+    pub fn plain_search(&self) -> Option<Search> {
+        let is_plain = |text: &str| text.chars().all(|it| it.is_alphanumeric() || ['-', '_', '.'].contains(&it));
+        let (group, name) = self.search.split_once("@@")?;
+        let within = |text: &str| Pattern::new(&format!("*{text}*"), &['*'], &['.']);
+        (!name.is_empty() && is_plain(name) && is_plain(group))
+            .then(|| Search { name: within(name), group: within(group) })
+    }
+}
+
+/// A page of the services that the selection and the plain search of a query have found, and the number of matches. `None` stands
+/// for a namespace without services.
 ///
 /// # Errors
 /// If the search is no regular expression, or the instance is no address.
 pub fn page_of(
-    services: Option<Vec<Arc<Service>>>,
+    services: Option<Selected>,
     query: &ServicesQuery<'_>,
 ) -> Result<(Vec<Arc<Service>>, usize), NamingError> {
     let Some(mut services) = services else { return Ok((Vec::new(), 0)) };
-    if !tandem_common::java::is_blank(query.search) {
+    if !tandem_common::java::is_blank(query.search) && query.plain_search().is_none() {
         let pattern: Vec<String> = tandem_common::java::split(query.search, "@@")
             .into_iter()
             .map(|part| if tandem_common::java::is_blank(part) { ".*".to_owned() } else { format!(".*{part}.*") })
             .collect();
         let expression = expression(&pattern.join("@@"))?;
-        services.retain(|service| matches(service, &expression));
-    }
-    if query.only_filled {
-        services.retain(|service| service.read().all().next().is_some());
+        services = retain(&services, |service| matches(service, &expression));
     }
     if !tandem_common::java::is_blank(query.instance) && !services.is_empty() {
         let with_port = contains_port(query.instance)?;
-        services.retain(|service| {
+        services = retain(&services, |service| {
             service.read().all().any(|instance| {
                 if with_port {
                     format!("{}:{}", instance.ip, instance.port) == query.instance
@@ -121,21 +137,8 @@ pub fn page_of(
     }
     let total = services.len();
     let size = usize::try_from(query.size).unwrap_or(0);
-    if size < total {
-        let start = usize::try_from(query.page.wrapping_mul(query.size)).unwrap_or(0);
-        services = services.into_iter().skip(start).take(size.max(1)).collect();
-    }
-    Ok((services, total))
-}
-
-/// The services of a namespace in the order of the catalog from Nacos 2.0 on. Behind a load balancer, the pages of one list
-/// come from different members.
-pub fn in_later_order(mut services: Vec<Arc<Service>>) -> Vec<Arc<Service>> {
-    tandem_common::java::object_hash_order(&mut services, true, |service| {
-        let id = service.id();
-        [&id.namespace, group_of(&id.name), name_of(&id.name)]
-    });
-    services
+    let start = if size < total { usize::try_from(query.page.wrapping_mul(query.size)).unwrap_or(0) } else { 0 };
+    Ok((services.iter().skip(start).take(size.max(1)).cloned().collect(), total))
 }
 
 /// The official `IPUtil.containsPort`: whether an address has a port. Invalid addresses are refused.

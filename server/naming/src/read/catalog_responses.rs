@@ -159,6 +159,10 @@ pub(super) struct FullInstance<'a> {
 }
 
 impl<'a> FullInstance<'a> {
+    pub(super) fn with_last_beat(self, last_beat: i64) -> Self {
+        FullInstance { last_beat, ..self }
+    }
+
     pub(super) fn of(instance: &'a Instance) -> Self {
         FullInstance {
             instance_id: instance.id(),

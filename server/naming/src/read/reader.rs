@@ -5,6 +5,7 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 use tokio::sync::watch;
 
+use super::host::Hosts;
 use super::service_info::{self, InfoQuery};
 use super::stamps::Stamps;
 use crate::changes::Changes;
@@ -72,6 +73,11 @@ impl<'a> Reader<'a> {
             shown.into_iter().map(|it| Instance { healthy: it.healthy || protected, ..it.into_owned() }).collect(),
             protected,
         )
+    }
+
+    /// The instances of a service for `/v2` and `/v3`. An unknown service has none.
+    pub fn hosts(self, id: &ServiceId) -> Arc<Hosts> {
+        self.get(id).map(|service| service.hosts()).unwrap_or_default()
     }
 
     /// The clock for the `lastRefTime` of lists.

@@ -7,10 +7,13 @@ use std::collections::HashSet;
 
 use tandem_common::java;
 
-use super::view::ServiceView;
+use super::view::{HostView, ServiceView};
 use crate::json::JsonBuffer;
 use crate::model::{ServiceId, validate};
 use crate::registry::Registry;
+
+/// Room for the health and the kind of an instance, and for a longer address than that of the first one.
+const FIELD_BYTES: usize = 48;
 
 /// Filters of such a list.
 #[derive(Debug, Clone, Copy)]
@@ -102,6 +105,8 @@ fn hosts(json: &mut JsonBuffer, view: &ServiceView, query: &InfoQuery<'_>) -> bo
     let mut name = JsonBuffer::new();
     name.raw(",\"serviceName\":").string(&view.name);
     let name = name.into_bytes();
+    let bytes = |host: &HostView| host.head.len() + host.middle.len() + name.len() + host.times.len() + FIELD_BYTES;
+    json.reserve(shown.first().map_or(0, |(_, host)| bytes(host)) * (shown.len() + 1));
     json.array(shown, |json, (_, host)| {
         json.raw_bytes(&host.head).raw(",\"healthy\":").bool(host.healthy || protected).raw_bytes(&host.middle);
         json.raw_bytes(&name).raw(&host.times).raw(host.tail);

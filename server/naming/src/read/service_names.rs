@@ -1,15 +1,12 @@
 //! A page of the names of services (compat/spec/naming-api.md §9.5).
 
-use std::sync::Arc;
-
 use serde::Serialize;
 use tandem_common::java;
 
+use super::selection::{Order, Selected, Selection, retain};
 use crate::error::NamingError;
 use crate::json;
-use crate::model::Service;
 use crate::model::selector::SelectorParameter;
-use crate::model::validate::group_of;
 
 /// The filter and the page of a request for names.
 #[derive(Debug, Clone, Copy)]
@@ -36,19 +33,24 @@ pub struct Names {
     pub count: i32,
 }
 
-/// Finds a page of names among these services of the namespace.
+impl Query<'_> {
+    /// The services that it asks for, before its selector.
+    pub fn selection(&self, order: Order) -> Selection {
+        // Nacos 2.x takes the star for a name.
+        let is_for_all = self.group == "*" && order == Order::Names;
+        let group = (!is_for_all).then(|| self.group.into());
+        Selection { namespace: self.namespace.into(), group, only_filled: false, order }
+    }
+}
+
+/// Finds a page of names among the services of [`Query::selection`]. `None` stands for a namespace without services.
 ///
 /// # Errors
 /// When the selector or the size of the page is invalid.
-pub fn page(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Result<Names, NamingError> {
+pub fn page(services: Option<Selected>, query: Query<'_>) -> Result<Names, NamingError> {
     let Query { group, selector, page, size, .. } = query;
-    if services.is_empty() {
-        return Ok(Names::default());
-    }
+    let Some(mut services) = services else { return Ok(Names::default()) };
     let prefix = format!("{group}@@");
-    if group != "*" {
-        services.retain(|service| service.id().name.starts_with(&prefix));
-    }
     if !java::is_blank(selector) {
         retain_selected(&mut services, selector)?;
     }
@@ -70,24 +72,13 @@ pub fn page(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Result<Names, 
     Ok(Names { names, count })
 }
 
-/// As [`page`], as `/v1` of Nacos 2.x: in the order of its hash set, and whatever the selector says.
-///
-/// # Errors
-/// When the size of the page is invalid.
-pub fn later_page_of(mut services: Vec<Arc<Service>>, query: Query<'_>) -> Result<Names, NamingError> {
-    let capacity = services.len().next_power_of_two();
-    services.retain(|service| group_of(&service.id().name) == query.group);
-    java::sized_hash_order(&mut services, capacity, |service| service.id().name.to_string());
-    page(services, Query { selector: "", ..query })
-}
-
 /// Whether a text is a selector with an expression. Nacos 2.x takes any other text for no selector.
 pub fn has_expression(selector: &str) -> bool {
     json::parse::<SelectorParameter>(selector).is_ok_and(|given| given.expression.get().is_some())
 }
 
 /// Keeps services that have a metadata value, or an instance with it.
-fn retain_selected(services: &mut Vec<Arc<Service>>, selector: &str) -> Result<(), NamingError> {
+fn retain_selected(services: &mut Selected, selector: &str) -> Result<(), NamingError> {
     let given: SelectorParameter = json::parse(selector)?;
     let kind = given.kind.required()?;
     if !["none", "label", "unknown"].contains(&kind.as_str()) {
@@ -111,7 +102,7 @@ fn retain_selected(services: &mut Vec<Arc<Service>>, selector: &str) -> Result<(
         .get(1)
         .map(|value| value.replace('\'', ""))
         .ok_or_else(|| NamingError::internal(format!("Index 1 out of bounds for length {}", terms.len())))?;
-    services.retain(|service| {
+    *services = retain(services, |service| {
         let state = service.read();
         if of_instance {
             state.all_shown().any(|instance| instance.meta(key) == Some(&wanted))

@@ -109,16 +109,15 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
     validate::tag(&fields.tag)?;
     let preferred_tag = request.headers.get(labels::TAG).map_or("", String::as_str);
     let reader = Reader { address: &request.about.address, tag: java::trim(&fields.tag), preferred_tag };
-    let configs = configs(request.client)?.for_user(user.as_ref());
-    let served = configs.read(&fields.key()?, reader, &request.about.labels).await?;
+    let configs = configs(request.client)?;
+    let served = configs.for_user(user.as_ref()).read(&fields.key()?, reader, &request.about.labels).await?;
     let Some(Served { file_type, version: Some((kind, release, content)) }) = served else {
         return Err(Refusal::answer(NOT_FOUND, "config data not exist"));
     };
     let mut json = success();
-    json.reserve(content.len() + content.len() / 8 + FIELD_BYTES);
-    // The strict check is many times as fast as the lossy one.
-    let text = str::from_utf8(&content).map_or_else(|_| String::from_utf8_lossy(&content), Into::into);
-    json.raw(",\"content\":").string(&text).fields(&ReleaseFields {
+    let quoted = configs.quoted(&release, &content);
+    json.reserve(quoted.get().len() + FIELD_BYTES);
+    json.raw(",\"content\":").raw(quoted.get()).fields(&ReleaseFields {
         encrypted_data_key: release.data_key.as_deref().or((kind == Kind::Formal).then_some("")),
         content_type: &file_type,
         md5: &release.md5,

@@ -10,6 +10,7 @@ use tandem_common::java::jackson::bean;
 use tandem_common::tasks;
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Instance, ServiceId};
+use tandem_naming::read::selection::Order;
 use tandem_naming::read::service_info::InfoQuery;
 use tandem_naming::read::service_names::{self, Query};
 use tandem_naming_service::{permitted, rules};
@@ -205,7 +206,7 @@ pub(super) async fn list(request: Request<'_>) -> Answer {
         page: fields.page,
         size: fields.page_size,
     };
-    let services = request.client.node.naming.readable(user.as_ref(), query.namespace)?;
-    let found = service_names::page(services.unwrap_or_default(), query)?;
+    let services = request.client.node.naming.listed(user.as_ref(), &query.selection(Order::Names), None)?;
+    let found = service_names::page(services, query)?;
     Ok(success_with(&ServiceListResponse { count: found.count, service_names: &found.names }))
 }

@@ -8,10 +8,12 @@ use tandem_common::java;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Service, ServiceId};
 use tandem_naming::read::catalog::{self, ServicesQuery};
+use tandem_naming::read::selection::Order;
 use tandem_naming::read::view::clusters_in_order;
 use tandem_naming_service::permitted::checked;
 
 use crate::http::guard::Resource;
+use crate::http::listing::Listing;
 use crate::http::params::absent_primitive;
 use crate::http::request::{Params, Request};
 use crate::http::response::{ApiError, Response};
@@ -21,7 +23,7 @@ use crate::node::Node;
 /// The endpoints.
 pub(crate) fn routes() -> Vec<Route> {
     vec![
-        Route::local("GET", "/v1/ns/catalog/services", services).reads(Resource::Services).reading_all(),
+        Route::local("GET", "/v1/ns/catalog/services", services).reads(Resource::Services),
         Route::local("GET", "/v1/ns/catalog/service", service).reads(Resource::Service),
         Route::local("GET", "/v1/ns/catalog/instances", instances).reads(Resource::Service),
         Route::local("GET", "/v1/ns/catalog/rt/service", response_times).reads(Resource::Service),
@@ -62,15 +64,16 @@ fn services<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let search = search_of(&request.params);
         let (mut query, with_instances) = services_query(&request.params, &search)?;
-        let readable = node.naming.readable(request.user.as_ref(), query.namespace)?;
-        if with_instances {
-            // Here pages count from 0.
-            let (services, _) = catalog::page_of(readable, &query)?;
-            return Ok(Response::json_text(catalog::services_with_instances_json(&services)));
-        }
-        query.page = query.page.wrapping_sub(1);
-        let (services, total) = catalog::page_of(readable, &query)?;
-        Ok(Response::json_text(catalog::services_json(&services, total)))
+        // With instances, pages count from 0.
+        query.page = query.page.wrapping_sub((!with_instances).into());
+        let write = |all| {
+            catalog::page_of(all, &query).map(|(services, total)| match with_instances {
+                true => catalog::services_with_instances_json(&services),
+                false => catalog::services_json(&services, total),
+            })
+        };
+        let listing = Listing::of_catalog(&query, Order::Names, with_instances);
+        Ok(Response::json_text(listing.respond(node, request, write).await??))
     })
 }
 
@@ -95,11 +98,10 @@ fn instances<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let size = params.spring_required_int("pageSize")?;
         let service = find(node, request, name)?
             .ok_or_else(|| NamingError::not_found(format!("serivce {name} is not found!")))?;
-        let state = service.read();
-        if !state.clusters.contains_key(cluster) {
+        if !service.read().clusters.contains_key(cluster) {
             return Err(NamingError::not_found(format!("cluster {cluster} is not found!")).into());
         }
-        Ok(Response::json_text(catalog::instances_page(&state, cluster, page, size)?))
+        Ok(Response::json_text(catalog::instances_page(&service, cluster, page, size)?))
     })
 }
 

@@ -26,7 +26,7 @@ pub(crate) fn routes() -> Vec<Route> {
         Route::local("DELETE", "/v1/ns/service", remove).writes(Resource::Service),
         Route::local("GET", "/v1/ns/service", detail).reads(Resource::Service),
         Route::local("PUT", "/v1/ns/service", update).writes(Resource::Service),
-        Route::local("GET", "/v1/ns/service/list", service_list::list).reads(Resource::Services).reading_all(),
+        Route::local("GET", "/v1/ns/service/list", service_list::list).reads(Resource::Services),
         Route::local("GET", "/v1/ns/service/names", service_list::names).reads(Resource::Services).reading_all(),
         Route::local("PUT", "/v1/ns/service/checksum", checksum).reads(Resource::Service),
         Route::local("GET", "/v1/ns/service/subscribers", super::subscribers::page)

@@ -10,9 +10,11 @@ use tandem_common::java;
 use tandem_naming::model::{Service, validate};
 use tandem_naming::push::user_agent::{Agent, ClientType};
 use tandem_naming::read::catalog;
+use tandem_naming::read::selection::Order;
 use tandem_naming::read::service_names::{self, Query};
 
 use super::instance::namespace;
+use crate::http::listing::Listing;
 use crate::http::request::Request;
 use crate::http::response::{ApiError, Response};
 use crate::http::routes::Answer;
@@ -45,8 +47,9 @@ pub(super) fn list<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> 
         let group = params.optional("groupName", "DEFAULT_GROUP");
         let (namespace, selector) = (namespace(params), params.optional("selector", ""));
         let query = Query { namespace: &namespace, group: &group, selector: &selector, page, size };
-        let services = node.naming.readable(request.user.as_ref(), &namespace)?;
-        Response::json(&service_names::page(services.unwrap_or_default(), query)?)
+        let names =
+            Listing::of_names(&query, Order::Names).respond(node, request, |all| service_names::page(all, query));
+        Response::json(&names.await??)
     })
 }
 

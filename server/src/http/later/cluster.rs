@@ -4,11 +4,11 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tandem_naming::model::validate::{group_of, name_of};
 use tandem_naming::model::{Cluster, HealthChecker, Metadata, ServiceId, health_checker};
+use tandem_naming::read::host::Host;
 use tandem_naming_service::services::with_storable_port;
 
 use super::call::Call;
 use super::envelope::{Outcome, PARAMETER_INVALID, SERVER_ERROR, ok};
-use super::host::Host;
 use crate::http::guard::Resource;
 use crate::http::routes::Route;
 

@@ -1,6 +1,7 @@
 //! One configuration at a time.
 
 use serde::Serialize;
+use serde_json::value::RawValue;
 use tandem_auth::resource::{self, Action};
 use tandem_common::compat::Behaviour;
 use tandem_config::key::ConfigKey;
@@ -130,11 +131,12 @@ async fn content(call: Call<'_>) -> Outcome {
     let Some(Served { file_type, version: Some((kind, release, content)) }) = call.served().await? else {
         return Err(NOT_FOUND.with_status(404, "config data not exist"));
     };
+    let quoted = call.node.configs()?.quoted(&release, &content);
     let mut headers = vec![("Config-Type", file_type.to_string()), ("Content-MD5", release.md5.to_string())];
     headers.extend((kind == Kind::Beta).then(|| ("isBeta", "true".to_owned())));
     headers.extend(release.data_key.map(|key| ("Encrypted-Data-Key", key.replace(['\r', '\n'], ""))));
     headers.extend(NOT_CACHED.map(|(name, value)| (name, value.to_owned())));
-    Ok(Response { content_type: Some(JSON.into()), headers, ..ok(String::from_utf8_lossy(&content))? })
+    Ok(Response { content_type: Some(JSON.into()), headers, ..ok(&*quoted)? })
 }
 
 /// The fields of the gRPC response.
@@ -145,7 +147,7 @@ struct Queried<'a> {
     error_code: u16,
     message: (),
     request_id: (),
-    content: &'a str,
+    content: &'a RawValue,
     encrypted_data_key: Option<&'a str>,
     content_type: &'a str,
     md5: &'a str,
@@ -164,7 +166,7 @@ async fn query(call: Call<'_>) -> Outcome {
         error_code: 0,
         message: (),
         request_id: (),
-        content: &String::from_utf8_lossy(&content),
+        content: &call.node.configs()?.quoted(&release, &content),
         encrypted_data_key: release.data_key.as_deref().or((kind == Kind::Formal).then_some("")),
         content_type: &file_type,
         md5: &release.md5,

@@ -117,7 +117,8 @@ async fn clone(call: Call<'_>) -> Outcome {
 
 async fn instances(call: Call<'_>) -> Outcome {
     let (page, size) = call.page()?;
-    ok(Page::of(instance_list::of_cluster(call, instance_list::listed_cluster(call))?, page, size))
+    let all = instance_list::of_known(call)?;
+    ok(Page::of(instance_list::of_cluster(call, &all)?, page, size))
 }
 
 async fn members(call: Call<'_>) -> Outcome {

@@ -1,54 +1,9 @@
-//! Instances as `/v2` and `/v3` show them.
+//! Finds instances for `/v2` and `/v3`.
 
-use serde::Serialize;
-use smol_str::SmolStr;
-use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
-use tandem_naming::model::{Instance, InstanceKey, Metadata, ServiceId};
+use tandem_naming::model::{InstanceKey, ServiceId};
+use tandem_naming::read::host::Host;
 
 use crate::node::Node;
-
-/// The official `Instance`.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Host {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) instance_id: Option<SmolStr>,
-    pub(super) ip: SmolStr,
-    pub(super) port: i32,
-    pub(super) weight: f64,
-    pub(super) healthy: bool,
-    pub(super) enabled: bool,
-    ephemeral: bool,
-    pub(super) cluster_name: SmolStr,
-    pub(super) service_name: SmolStr,
-    pub(super) metadata: Metadata,
-    instance_heart_beat_interval: i64,
-    instance_heart_beat_time_out: i64,
-    ip_delete_timeout: i64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    instance_id_generator: Option<SmolStr>,
-}
-
-impl From<&Instance> for Host {
-    fn from(instance: &Instance) -> Self {
-        Host {
-            instance_id: instance.id(),
-            ip: instance.ip.clone(),
-            port: instance.port,
-            weight: instance.weight,
-            healthy: instance.healthy,
-            enabled: instance.enabled,
-            ephemeral: instance.ephemeral,
-            cluster_name: instance.cluster_name.clone(),
-            service_name: instance.service_name.clone(),
-            metadata: instance.metadata.clone().unwrap_or_default(),
-            instance_heart_beat_interval: heart_beat_interval(instance),
-            instance_heart_beat_time_out: heart_beat_timeout(instance),
-            ip_delete_timeout: ip_delete_timeout(instance),
-            instance_id_generator: instance.id_generator().map(SmolStr::from),
-        }
-    }
-}
 
 /// All instances of a service, disabled ones included. An unknown service has none.
 pub(super) fn all(node: &Node, id: &ServiceId) -> Vec<Host> {

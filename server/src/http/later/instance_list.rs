@@ -1,15 +1,19 @@
 //! Reads of instances.
 
+use std::sync::Arc;
+
 use serde::Serialize;
 use serde_json::json;
+use serde_json::value::RawValue;
 use smol_str::SmolStr;
 use tandem_common::compat::Behaviour;
 use tandem_naming::model::{DEFAULT_CLUSTER, InstanceKey, Metadata, ServiceId, validate};
+use tandem_naming::read::host::{Host, Hosts, WrittenHost};
 use tandem_naming::read::service_info::InfoQuery;
 
 use super::call::Call;
 use super::envelope::{Failure, NOT_FOUND, Outcome, SERVER_ERROR, bare, ok};
-use super::host::{self, Host};
+use super::host;
 use crate::http::guard::Resource;
 use crate::http::routes::Route;
 
@@ -28,13 +32,6 @@ pub(super) fn routes() -> Vec<Route> {
     .collect()
 }
 
-/// The instances that clients get, and whether the protect threshold is reached.
-fn served(call: Call<'_>, id: &ServiceId, clusters: &str, healthy_only: bool) -> (Vec<Host>, bool) {
-    let (instances, protected) =
-        call.node.naming.read().served(id, &InfoQuery { clusters, healthy_only, cache_millis: 0 });
-    (instances.iter().map(Host::from).collect(), protected)
-}
-
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ServiceInfo<'a> {
@@ -42,7 +39,7 @@ struct ServiceInfo<'a> {
     group_name: &'a str,
     clusters: &'a str,
     cache_millis: i64,
-    hosts: Vec<Host>,
+    hosts: Vec<&'a RawValue>,
     last_ref_time: i64,
     checksum: &'a str,
     #[serde(rename = "allIPs")]
@@ -54,7 +51,8 @@ struct ServiceInfo<'a> {
 async fn list(call: Call<'_>) -> Outcome {
     let (id, clusters, last_ref_time) =
         (call.asked_service()?, call.text("clusterName"), call.node.naming.read().stamps().now());
-    let (hosts, protected) = served(call, &id, clusters, call.flag("healthyOnly")? == Some(true));
+    let (all, healthy_only) = (call.node.naming.read().hosts(&id), call.flag("healthyOnly")? == Some(true));
+    let (hosts, protected) = all.served(&InfoQuery { clusters, healthy_only, cache_millis: 0 });
     ok(ServiceInfo {
         name: &id.name,
         group_name: validate::group_of(&id.name),
@@ -76,17 +74,23 @@ pub(super) fn listed_cluster(call: Call<'_>) -> Option<&str> {
 
 /// As at Nacos 3.1, `healthyOnly` has no effect.
 async fn client_list(call: Call<'_>) -> Outcome {
-    ok(served(call, &call.service()?, listed_cluster(call).unwrap_or_default(), false).0)
+    let (all, clusters) = (call.node.naming.read().hosts(&call.service()?), listed_cluster(call).unwrap_or_default());
+    ok(all.served(&InfoQuery { clusters, healthy_only: false, cache_millis: 0 }).0)
 }
 
-/// The instances of one cluster or of all, disabled ones included.
-pub(super) fn of_cluster(call: Call<'_>, cluster: Option<&str>) -> Result<Vec<Host>, Failure> {
+/// The instances of the service of a request, which must exist.
+pub(super) fn of_known(call: Call<'_>) -> Result<Arc<Hosts>, Failure> {
     let id = call.asked_service()?;
     if call.node.naming.read().get(&id).is_none() {
         return Err(SERVER_ERROR.with_status(404, format!("service {} is not found!", id.name)));
     }
-    let mut hosts = host::all(call.node, &id);
-    hosts.retain(|host| cluster.is_none_or(|cluster| host.cluster_name == cluster));
+    Ok(call.node.naming.read().hosts(&id))
+}
+
+/// The instances of the listed cluster or of all, disabled ones included.
+pub(super) fn of_cluster<'a>(call: Call<'_>, hosts: &'a Hosts) -> Result<Vec<&'a WrittenHost>, Failure> {
+    let cluster = listed_cluster(call);
+    let hosts = Vec::from_iter(hosts.all.iter().filter(|host| cluster.is_none_or(|it| host.cluster_name == it)));
     match cluster.filter(|_| hosts.is_empty()) {
         Some(cluster) => Err(SERVER_ERROR.with_status(404, format!("cluster {cluster} is not found!"))),
         None => Ok(hosts),
@@ -94,18 +98,27 @@ pub(super) fn of_cluster(call: Call<'_>, cluster: Option<&str>) -> Result<Vec<Ho
 }
 
 async fn admin_list(call: Call<'_>) -> Outcome {
-    let mut hosts = of_cluster(call, listed_cluster(call))?;
+    let all = of_known(call)?;
+    let mut hosts = of_cluster(call, &all)?;
     let healthy_only = call.flag("healthyOnly")? == Some(true);
     hosts.retain(|host| host.healthy || !healthy_only);
     ok(hosts)
 }
 
+#[derive(Serialize)]
+struct CatalogPage<'a> {
+    instances: Vec<&'a WrittenHost>,
+    count: i64,
+}
+
 async fn catalog(call: Call<'_>) -> Outcome {
-    let (mut hosts, (page, size)) = (host::all(call.node, &call.asked_service()?), call.page()?);
+    let (hosts, (page, size)) = (call.node.naming.read().hosts(&call.asked_service()?), call.page()?);
     let (healthy, enabled) = (call.flag("healthyOnly")?, call.flag("enabledOnly")?);
-    hosts.retain(|host| healthy.is_none_or(|it| it == host.healthy) && enabled.is_none_or(|it| it == host.enabled));
-    let page = tandem_database::page::Page::of(hosts, page, size);
-    ok(json!({"instances": page.page_items, "count": page.total_count}))
+    let is_wanted = |host: &&WrittenHost| {
+        healthy.is_none_or(|it| it == host.healthy) && enabled.is_none_or(|it| it == host.enabled)
+    };
+    let page = tandem_database::page::Page::of(Vec::from_iter(hosts.all.iter().filter(is_wanted)), page, size);
+    ok(CatalogPage { instances: page.page_items, count: page.total_count })
 }
 
 /// The instance at an address.

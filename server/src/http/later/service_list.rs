@@ -2,23 +2,25 @@
 
 use serde::Serialize;
 use serde_json::json;
+use tandem_common::name_index::{Pattern, Search};
 use tandem_database::page::Page;
 use tandem_naming::model::Service;
 use tandem_naming::model::validate::{group_of, name_of};
-use tandem_naming::read::catalog::{self, ServicesQuery};
+use tandem_naming::read::host::Host;
+use tandem_naming::read::selection::{Order, Selected, Selection};
 use tandem_naming::read::service_names::{self, Query};
 use tandem_naming_service::rules;
 
 use super::call::Call;
 use super::envelope::{Outcome, ok};
-use super::host::Host;
 use super::service::Detail;
 use crate::http::guard::Resource;
+use crate::http::listing::Listing;
 use crate::http::routes::Route;
 
 pub(super) fn routes() -> Vec<Route> {
     [route!(V2 "GET" "/v2/ns/service/list" => names), route!(V3 "GET" "/v3/admin/ns/service/list" => list)]
-        .map(|route| route.reads(Resource::Services).reading_all())
+        .map(|route| route.reads(Resource::Services))
         .to_vec()
 }
 
@@ -30,8 +32,8 @@ async fn names(call: Call<'_>) -> Outcome {
         page: call.number("pageNo")?.unwrap_or(1),
         size: call.number("pageSize")?.unwrap_or(20),
     };
-    let services = call.node.naming.readable(call.request.user.as_ref(), query.namespace)?;
-    let found = service_names::page(services.unwrap_or_default(), query)?;
+    let listing = Listing::of_names(&query, Order::Names);
+    let found = listing.respond(call.node, call.request, |all| service_names::page(all, query)).await??;
     ok(json!({"count": found.count, "services": found.names}))
 }
 
@@ -47,15 +49,14 @@ pub(super) struct Summary {
 }
 
 pub(super) fn summary(service: &Service) -> Summary {
-    let (name, state) = (&service.id().name, service.read());
-    let (count, healthy) = (state.all_shown().count(), state.all_shown().filter(|it| it.healthy).count());
+    let (name, counts) = (&service.id().name, service.counts());
     Summary {
         name: name_of(name).to_owned(),
         group_name: group_of(name).to_owned(),
-        cluster_count: state.used_clusters().len(),
-        ip_count: count,
-        healthy_instance_count: healthy,
-        trigger_flag: (healthy as f32 / count as f32 <= state.protect_threshold).to_string(),
+        cluster_count: counts.clusters,
+        ip_count: counts.all,
+        healthy_instance_count: counts.healthy,
+        trigger_flag: (counts.healthy as f32 / counts.all as f32 <= service.read().protect_threshold).to_string(),
     }
 }
 
@@ -73,16 +74,20 @@ fn with_instances(call: Call<'_>, service: &Service) -> Detail {
 async fn list(call: Call<'_>) -> Outcome {
     let (page, size) = call.page()?;
     // The catalogue of v1 would take the texts for regular expressions, and names may have `$` or `(`.
-    let (group, name) = (call.text("groupNameParam"), call.text("serviceNameParam"));
-    let has_part = |text: &str, part: &str| tandem_auth::resource::is_match(&format!("*{part}*"), text);
+    let within = |parameter| Pattern::new(&format!("*{}*", call.text(parameter)), &['*'], &[]);
+    let search = Search { name: within("serviceNameParam"), group: within("groupNameParam") };
     let only_filled = call.flag("ignoreEmptyService")? == Some(true);
-    let query = ServicesQuery { namespace: call.namespace(), size: i32::MAX, only_filled, ..ServicesQuery::default() };
-    let readable = call.node.naming.readable(call.request.user.as_ref(), query.namespace)?;
-    let (mut services, _) = catalog::page_of(readable.map(catalog::in_later_order), &query)?;
-    services.retain(|it| has_part(group_of(&it.id().name), group) && has_part(name_of(&it.id().name), name));
-    let page = Page::of(services, page, size);
-    match call.flag("withInstances")? {
-        Some(true) => ok(page.map(|service| with_instances(call, &service))),
-        _ => ok(page.map(|service| summary(&service))),
-    }
+    let selection =
+        Selection { namespace: call.namespace().into(), group: None, only_filled, order: Order::LaterCatalog };
+    let shows_instances = call.flag("withInstances")? == Some(true);
+    let write = |services: Option<Selected>| {
+        let services = services.unwrap_or_default();
+        let page = Page::of(services.iter(), page, size);
+        match shows_instances {
+            true => ok(page.map(|service| with_instances(call, service))),
+            false => ok(page.map(|service| summary(service))),
+        }
+    };
+    let listing = Listing { selection, search: Some(search), plain_page: (!shows_instances).then_some(size) };
+    listing.respond(call.node, call.request, write).await?
 }

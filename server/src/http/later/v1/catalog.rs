@@ -2,9 +2,11 @@
 
 use serde::Serialize;
 use tandem_naming::read::catalog::{self, ServicesQuery};
+use tandem_naming::read::selection::Order;
 
 use crate::http::api::catalog::{search_of, services_query};
 use crate::http::later::service_list::{Summary, summary};
+use crate::http::listing::Listing;
 use crate::http::request::Request;
 use crate::http::response::{ApiError, Response};
 use crate::node::Node;
@@ -20,10 +22,12 @@ pub(super) async fn services(node: &Node, request: &Request) -> Result<Response,
     let search = search_of(&request.params);
     let (query, with_instances) = services_query(&request.params, &search)?;
     let query = ServicesQuery { page: query.page.wrapping_sub(1), ..query };
-    let readable = node.naming.readable(request.user.as_ref(), query.namespace)?;
-    let (services, count) = catalog::page_of(readable.map(catalog::in_later_order), &query)?;
-    if with_instances {
-        return Ok(Response::json_text(catalog::services_with_instances_json(&services)));
-    }
-    Response::json(&ServicePage { count, service_list: services.iter().map(|service| summary(service)).collect() })
+    let write = |all| {
+        let (services, count) = catalog::page_of(all, &query)?;
+        if with_instances {
+            return Ok(Response::json_text(catalog::services_with_instances_json(&services)));
+        }
+        Response::json(&ServicePage { count, service_list: services.iter().map(|service| summary(service)).collect() })
+    };
+    Listing::of_catalog(&query, Order::LaterCatalog, with_instances).respond(node, request, write).await?
 }

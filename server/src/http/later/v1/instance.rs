@@ -8,6 +8,7 @@ use tandem_common::java;
 use tandem_naming::model::{
     DEFAULT_CLUSTER, HEART_BEAT_INTERVAL, Instance, InstanceId, InstanceKey, Metadata, ServiceId, validate,
 };
+use tandem_naming::read::host::Host;
 use tandem_naming::read::service_info::InfoQuery;
 use tandem_naming::write::beat::BeatAnswer;
 use tandem_naming::write::metadata_batch::Action;
@@ -19,7 +20,7 @@ use super::{metadata_of, service_of};
 use crate::http::api::instance::{address, cluster, edit, int};
 use crate::http::api::{instance_beat, instance_list, instance_metadata};
 use crate::http::forward::PEER_AGENT;
-use crate::http::later::host::{self, Host};
+use crate::http::later::host;
 use crate::http::later::instance::Beat;
 use crate::http::later::instance_update::no_service;
 use crate::http::request::{Params, Request};

@@ -6,6 +6,7 @@ use tandem_common::compat::Parameter;
 use tandem_common::java;
 use tandem_naming::model::{Selector, ServiceId};
 use tandem_naming::read::catalog;
+use tandem_naming::read::selection::Order;
 use tandem_naming::read::service_names::{self, Query};
 use tandem_naming::write::services::Settings;
 use tandem_naming_service::services::{Rules, ServiceError};
@@ -15,6 +16,7 @@ use crate::http::api::instance::namespace;
 use crate::http::api::service::{named, parse_selector};
 use crate::http::api::service_list::int_or_zero;
 use crate::http::later::service::{unknown, unmet};
+use crate::http::listing::Listing;
 use crate::http::request::Request;
 use crate::http::response::{ApiError, Response};
 use crate::node::Node;
@@ -69,6 +71,7 @@ pub(super) async fn list(node: &Node, request: &Request) -> Result<Response, Api
     node.naming.check_parameter(Parameter::Group, &group)?;
     let (page, size) = (int_or_zero(&params.required("pageNo")?), int_or_zero(&params.required("pageSize")?));
     let query = Query { namespace: &namespace, group: &group, selector: "", page, size };
-    let services = node.naming.readable(request.user.as_ref(), &namespace)?;
-    Response::json(&service_names::later_page_of(services.unwrap_or_default(), query)?)
+    let names =
+        Listing::of_names(&query, Order::LaterNames).respond(node, request, |all| service_names::page(all, query));
+    Response::json(&names.await??)
 }
