@@ -5,6 +5,7 @@
 //! - `burst_convergence`: time until thousands of changes show at every node
 //! - [`load`]: latency at a fixed rate, and the highest rate the cluster sustains; `persistent`: the same for
 //!   persistent instances
+//! - [`requests`]: CPU time of every kind of request, through each interface
 //! - `capacity`: the highest number of live instances
 //! - `configs`: time until listeners are told a published configuration
 //! - `fleet`: costs and staleness while thousands of applications subscribe to a service that is deployed
@@ -30,6 +31,7 @@ pub mod load;
 pub mod memory;
 pub mod persistent;
 pub mod profile;
+pub mod requests;
 pub mod scaling;
 pub mod startup;
 pub mod visibility;

@@ -49,7 +49,7 @@ pub(super) enum Launcher {
 /// Starts a cluster and waits until every node is usable. After a failure nothing remains, except for the logs if
 /// [`LaunchOptions::keep_logs`] names a folder.
 pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<Cluster> {
-    let has_setup = options.setup.is_some();
+    let has_setup = options.setup.is_some() || spec.has_database;
     if let Some(urls) = spec.urls() {
         ensure!(!has_setup, "{spec} runs already, so it cannot be set up");
         let mut cluster = remote::join(spec, urls, options).await?;

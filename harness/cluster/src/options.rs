@@ -181,7 +181,13 @@ impl LaunchOptions {
     /// These options with what the suffixes of a target and the set-up say. Properties that are set stay.
     pub(super) fn for_target(&self, target: &TargetSpec) -> Self {
         let mut options = self.clone();
-        options.with_mariadb |= self.setup.is_some() && !self.properties.contains_key(PLATFORM);
+        if target.has_logins {
+            options.authenticate();
+        }
+        if target.has_database {
+            options.setup.get_or_insert_default();
+        }
+        options.with_mariadb |= options.setup.is_some() && !self.properties.contains_key(PLATFORM);
         options.access.protocol = target.protocol.unwrap_or(self.access.protocol);
         for delay in DELAYS.into_iter().filter(|_| target.is_tuned) {
             options.properties.entry(delay.to_owned()).or_insert_with(|| "0".to_owned());

@@ -78,6 +78,12 @@ impl Rnacos {
             let first = seat.members.first().context("a cluster without members")?;
             variables.push(("RNACOS_RAFT_JOIN_ADDR", grpc(first)?));
         }
+        if let Some(user) = seat.access.user() {
+            // The password of the harness' user is its name.
+            variables.push(("RNACOS_ENABLE_OPEN_API_AUTH", "true".to_owned()));
+            variables
+                .extend(["RNACOS_INIT_ADMIN_USERNAME", "RNACOS_INIT_ADMIN_PASSWORD"].map(|it| (it, user.to_owned())));
+        }
         if let Some(time) = options.keep_instances {
             variables.push(("RNACOS_NAMING_HEALTH_TIMEOUT_SECOND", time.as_secs().to_string()));
         }

@@ -1,7 +1,7 @@
 //! The target grammar, as written on the command line.
 //!
 //! ```text
-//! target  = [ NAME "=" ] group { "+" group } [ "/" ( "grpc" | "v1" | "v2" | "v3" ) ] [ "/tuned" ]
+//! target  = [ NAME "=" ] group { "+" group } [ "/" ( "grpc" | "v1" | "v2" | "v3" ) ] [ "/tuned" ] [ "/logins" ] [ "/database" ]
 //! group   = [ N "x" ] kind
 //! kind    = "tandem" [ "@" COMMIT ] | "nacos" [ "@" VERSION ] | "docker:" IMAGE | "rnacos" [ "@" VERSION ]
 //!         | [ "url:" ] URL{","URL}
@@ -32,6 +32,10 @@ const NAME_CHARS_MAX: usize = 40;
 const PROTOCOLS: [(&str, Protocol); 4] =
     [("grpc", Protocol::Grpc), ("v1", Protocol::V1), ("v2", Protocol::V2), ("v3", Protocol::V3)];
 
+/// The suffixes for authentication, and for a database server.
+const LOGINS: &str = "logins";
+const DATABASE: &str = "database";
+
 /// A cluster to measure, as written on the command line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetSpec {
@@ -41,6 +45,10 @@ pub struct TargetSpec {
     pub protocol: Option<Protocol>,
     /// Whether real Nacos runs without its delays of replication and push.
     pub is_tuned: bool,
+    /// Whether it has authentication, whatever the other targets of its run have.
+    pub has_logins: bool,
+    /// The same for a database server.
+    pub has_database: bool,
     /// What reports call it. It is no part of the target as text.
     pub name: Option<String>,
 }
@@ -106,7 +114,10 @@ pub enum SpecError {
     #[error("{0:?} is not a URL of the form http://host:port or https://host:port, which may end with ?grpc=PORT")]
     Url(String),
     /// Something after a `/` that is no suffix, or that does not fit the nodes.
-    #[error("{0:?} has an unusable suffix; a target takes /grpc, /v1, /v2 or /v3, and real Nacos also /tuned")]
+    #[error(
+        "{0:?} has an unusable suffix; a target takes /grpc, /v1, /v2 or /v3 and /logins, all but r-nacos /database, and real \
+         Nacos also /tuned"
+    )]
     Suffix(String),
     /// Something before a `=` that is no name.
     #[error("{0:?} is no name of 1 to {NAME_CHARS_MAX} letters, digits, spaces, dots, hyphens or underscores")]
@@ -171,7 +182,7 @@ impl TargetSpec {
 
     /// A cluster of these groups.
     pub fn of_groups(groups: Vec<Group>) -> Self {
-        Self { groups, protocol: None, is_tuned: false, name: None }
+        Self { groups, protocol: None, is_tuned: false, has_logins: false, has_database: false, name: None }
     }
 
     /// Number of nodes of the whole cluster.
@@ -221,6 +232,11 @@ impl TargetSpec {
         self.groups.iter().all(|group| matches!(group.kind, Kind::Nacos(_)))
     }
 
+    /// Whether its nodes are r-nacos.
+    pub fn has_rnacos(&self) -> bool {
+        self.node_kinds().any(|kind| matches!(kind, Kind::Rnacos(_)))
+    }
+
     /// The first nodes that are real Nacos 2.x or 3.x, if any.
     pub fn later_nacos(&self) -> Option<&Kind> {
         self.node_kinds().find(|kind| matches!(kind, Kind::Nacos(_)) && !kind.is_nacos_1())
@@ -268,6 +284,8 @@ impl FromStr for TargetSpec {
             match PROTOCOLS.iter().find(|it| it.0 == suffix) {
                 Some((_, protocol)) if spec.protocol.is_none() => spec.protocol = Some(*protocol),
                 None if suffix == TUNED && spec.is_all_nacos() => spec.is_tuned = true,
+                None if suffix == LOGINS => spec.has_logins = true,
+                None if suffix == DATABASE && !spec.has_rnacos() => spec.has_database = true,
                 _ => return Err(SpecError::Suffix(text.to_owned())),
             }
         }
@@ -407,7 +425,9 @@ impl fmt::Display for TargetSpec {
             group.fmt(f)?;
         }
         let protocol = PROTOCOLS.iter().find(|it| Some(it.1) == self.protocol).map(|it| it.0);
-        protocol.into_iter().chain(self.is_tuned.then_some(TUNED)).try_for_each(|it| write!(f, "/{it}"))
+        let choices = [(self.is_tuned, TUNED), (self.has_logins, LOGINS), (self.has_database, DATABASE)];
+        let chosen = choices.into_iter().filter_map(|(is_chosen, suffix)| is_chosen.then_some(suffix));
+        protocol.into_iter().chain(chosen).try_for_each(|it| write!(f, "/{it}"))
     }
 }
 
@@ -547,7 +567,10 @@ mod tests {
         let spec = parse("3xnacos@2.3.2/tuned/grpc").unwrap();
         assert_eq!((spec.protocol, spec.is_tuned, spec.node_count()), (Some(Protocol::Grpc), true, 3));
         assert_eq!(spec.to_string(), "3xnacos@2.3.2/grpc/tuned");
-        for text in ["tandem/", "tandem/grcp", "tandem/tuned", "2xnacos+tandem/tuned", "tandem/v1/grpc"] {
+        assert_eq!(parse("tandem/database/logins").unwrap().to_string(), "tandem/logins/database");
+        for text in
+            ["rnacos/database", "tandem/", "tandem/grcp", "tandem/tuned", "2xnacos+tandem/tuned", "tandem/v1/grpc"]
+        {
             assert_eq!(parse(text), Err(SpecError::Suffix(text.to_owned())));
         }
         assert!(matches!(TargetSpec::of_user("3xnacos@1.4.1/grpc"), Err(SpecError::Protocol(_))));

@@ -10,7 +10,7 @@ use tandem_results::{CaseResult, Conformance, NOT_PLANNED, Outcome, Random, Resu
 use super::figures::{self, Group};
 use super::page::{Block, Cell, Table};
 use super::scaling::{is_in, scalings};
-use super::sections::{self, counts, measurements, upgrade, verdicts};
+use super::sections::{self, counts, measurements, requests, upgrade, verdicts};
 use super::{compatibility, conditions, format, headlines};
 
 /// The most kinds of difference for a server, unless all are asked for.
@@ -62,7 +62,8 @@ pub fn summary(results: &Results) -> String {
     blocks.extend(conditions::protocol(results).map(|protocol| Block::text(&protocol)));
     let groups = figures::groups(results);
     let (scalings, scaled) = scalings(results, &groups);
-    let single: Vec<&Group> = groups.iter().filter(|group| !is_in(&scaled, group)).collect();
+    let single: Vec<&Group> = groups.iter().filter(|group| !is_in(&scaled, group) && !requests::has(group)).collect();
+    blocks.extend(requests::section(results, &groups).blocks);
     if results.faults.is_empty() || !single.iter().all(|group| measurements::is_incidental(group)) {
         blocks.extend(measurements::table(results, &single).block());
     }

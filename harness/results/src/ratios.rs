@@ -10,7 +10,10 @@ pub(crate) fn pairs(targets: &[Target]) -> Vec<(&str, &str)> {
     let is_all = |it: &Target, kind: &str| !it.nodes.is_empty() && it.nodes.iter().all(|node| node.kind == kind);
     let mut pairs = Vec::new();
     for below in targets {
-        let is_alike = |it: &Target| it.nodes.len() == below.nodes.len() && it.protocol == below.protocol;
+        // Logins at the reference alone would flatter the target.
+        let is_fair = |it: &Target| it.authenticated || !below.authenticated;
+        let is_alike =
+            |it: &Target| it.nodes.len() == below.nodes.len() && it.protocol == below.protocol && is_fair(it);
         let is_compared =
             |it| is_all(below, "nacos") && !is_all(it, "nacos") || is_all(below, "rnacos") && is_all(it, "tandem");
         for above in targets.iter().filter(|it| is_alike(it) && is_compared(it)) {

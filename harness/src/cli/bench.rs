@@ -5,6 +5,7 @@ mod config;
 mod fleet;
 mod latency;
 mod load;
+mod requests;
 mod scaling;
 
 use std::process::ExitCode;
@@ -21,6 +22,8 @@ pub(super) enum Bench {
     Config(config::ConfigArgs),
     /// What are latency, highest rate and CPU time of each kind of request?
     Load(load::LoadArgs),
+    /// At which request does Tandem take the most CPU time beside other servers?
+    Requests(requests::RequestsArgs),
     /// What does it cost when thousands of applications start, see a deployment, and lose a node?
     Fleet(fleet::FleetArgs),
     /// How many live instances does a cluster serve?
@@ -39,6 +42,7 @@ pub(super) async fn run(bench: Bench) -> Result<ExitCode> {
     match bench {
         Bench::Latency(args) => latency::run(args).await,
         Bench::Load(args) => load::run(args).await,
+        Bench::Requests(args) => requests::run(args).await,
         Bench::Capacity(args) => capacity::run(args).await,
         Bench::Scaling(args) => scaling::run(args).await,
         Bench::Config(args) => config::run(args).await,

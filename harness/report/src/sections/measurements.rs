@@ -6,7 +6,7 @@ use tandem_results::experiments::fleet::{PHASE, SECOND, TIMELINE};
 use tandem_results::experiments::load::MEASURE;
 use tandem_results::experiments::{Shape, memory, startup};
 
-use super::{colour_of, target_cell};
+use super::{colour_of, requests, target_cell};
 use crate::figures::{self, Group, Series};
 use crate::page::{Block, Cell, Section, Table, Tone};
 use crate::plot::{self, Line, Point, ScalingLine, Size};
@@ -25,7 +25,7 @@ const FLEET: &str = "Each phase of the fleet from its beginning, over all rounds
 
 pub(super) fn sections(results: &Results, groups: &[Group]) -> anyhow::Result<Vec<Section>> {
     let (scalings, scaled) = scalings(results, groups);
-    let single: Vec<&Group> = groups.iter().filter(|group| !is_in(&scaled, group)).collect();
+    let single: Vec<&Group> = groups.iter().filter(|group| !is_in(&scaled, group) && !requests::has(group)).collect();
     let mut overview = Vec::from_iter(table(results, &single).block());
     if !overview.is_empty() {
         overview.extend(ratios(results, groups).block().map(|table| Block::folded("Every ratio", vec![table])));

@@ -3,7 +3,7 @@
 //! - `decision`: the first page, made of `changes`, `losses` and `gaps`, in each `language`
 //! - `counts`: how compatible each server is; `cases`: every case, and a panel for each difference; `upgrade`: what breaks
 //!   between two versions of Nacos
-//! - `measurements`: latencies, rates and sizes
+//! - `measurements`: latencies, rates and sizes; `requests`: the CPU time of each kind of request
 //! - `faults`: scenarios, each with its `timeline`
 //! - `verdicts`: the tables of `verify`, official clients, generated requests and attacks
 //! - `about`: what was skipped, the method, and the command
@@ -18,6 +18,7 @@ mod gaps;
 pub(crate) mod language;
 pub(crate) mod losses;
 pub(crate) mod measurements;
+pub(crate) mod requests;
 mod timeline;
 pub(crate) mod upgrade;
 pub(crate) mod verdicts;
@@ -38,6 +39,7 @@ pub(crate) fn report(results: &Results, comparison: Option<&Comparison>) -> anyh
     sections.push(verdicts::agreement(results));
     sections.extend(results.conformance.iter().map(|conformance| counts::section(conformance, "")));
     sections.push(faults::section(results));
+    sections.push(requests::section(results, &groups));
     sections.extend(measurements::sections(results, &groups)?);
     sections.extend(
         [verdicts::clients, verdicts::random, verdicts::attacks, verdicts::expiry].map(|section| section(results)),

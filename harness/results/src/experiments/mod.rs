@@ -10,6 +10,7 @@ pub mod load;
 pub mod memory;
 pub mod notify;
 pub mod persistent;
+pub mod requests;
 pub mod scaling;
 pub mod startup;
 mod stored;
@@ -59,7 +60,7 @@ impl About {
 }
 
 /// All experiments in the order of reports.
-pub const ALL: [About; 33] = [
+pub const ALL: [About; 34] = [
     latency::SYNC,
     latency::PUSH,
     latency::PUSH_GRPC,
@@ -75,6 +76,7 @@ pub const ALL: [About; 33] = [
     converge::ABOUT,
     load::PUBLISH,
     load::READ,
+    requests::ABOUT,
     fleet::STALENESS,
     fleet::QUIET,
     fleet::CPU,

@@ -1,0 +1,73 @@
+//! `tandem bench requests`: the CPU time of every kind of request, beside other servers.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::ensure;
+use clap::Args;
+use tandem_bench::load::LoadPlan;
+use tandem_bench::profile::{LOAD_CONNECTIONS, Planned, Profile, WARM_UP};
+use tandem_bench::requests::Requests;
+use tandem_results::Results;
+use tandem_targets::TargetSpec;
+
+use crate::cli::measure::{MeasureArgs, Measuring, RunArgs};
+use crate::cli::time::duration;
+
+/// Longest time for a round at a target, besides its warm-ups and the requests themselves.
+const SET_UP: Duration = Duration::from_secs(3600);
+
+/// Measure the CPU time of every kind of request, through each interface, with small and large data.
+///
+/// The table begins with the request at which Tandem is furthest behind. The suffixes /logins and /database of a target
+/// start it with authentication and with MariaDB. Exits with 1 when a response of Tandem lacks its entries.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct RequestsArgs {
+    /// Clusters to start and measure
+    #[arg(value_name = "TARGET", default_values = ["tandem", "tandem/logins", "rnacos", "nacos"], value_parser = TargetSpec::of_user)]
+    targets: Vec<TargetSpec>,
+    /// Only requests whose name has one of these texts, such as "search,read 2 kB by gRPC"
+    #[arg(long = "kind", value_name = "TEXT", value_delimiter = ',')]
+    kinds: Vec<String>,
+    /// Number of services, and of configurations; pages are also measured among a tenth of them
+    #[arg(long, default_value_t = 20_000, value_parser = clap::value_parser!(u32).range(1000..=200_000))]
+    services: u32,
+    /// Connections over all nodes
+    #[arg(long, hide_short_help = true, default_value_t = LOAD_CONNECTIONS as u32, value_parser = clap::value_parser!(u32).range(1..=4096))]
+    connections: u32,
+    /// How long each request is sent in each round
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration)]
+    duration: Duration,
+    /// Longest warm-up of a JVM, three times in each round [default: 1m]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    warm_up: Option<Duration>,
+    /// Rounds, in which the targets alternate; a ratio needs three
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    rounds: u32,
+    #[command(flatten)]
+    run: RunArgs,
+}
+
+pub(super) async fn run(args: RequestsArgs) -> anyhow::Result<ExitCode> {
+    for target in &args.targets {
+        ensure!(target.urls().is_none(), "{target} runs already, so its CPU time is not known; try tandem bench load");
+    }
+    let load = LoadPlan {
+        rate: 0,
+        open_loop: Duration::ZERO,
+        warm_up: args.warm_up.unwrap_or(WARM_UP),
+        saturation: args.duration,
+        connections: args.connections as usize,
+    };
+    let limit = SET_UP + load.warm_up * 3 + load.saturation * 200;
+    let planned = Planned::new(Requests { entries: args.services as usize, only: args.kinds, load }, limit);
+    let profile = Profile::alone("requests", args.rounds as usize, planned);
+    let measure = MeasureArgs { targets: args.targets, run: args.run };
+    Measuring::of_profile(measure, profile).await?.measure(has_right_responses).await
+}
+
+fn has_right_responses(results: &Results) -> bool {
+    let own = results.targets.iter().filter(|target| target.nodes.iter().all(|node| node.kind == "tandem"));
+    let mut rows = own.flat_map(|target| results.measurements.iter().filter(|row| row.target == target.target));
+    rows.all(|row| row.errors == 0)
+}
