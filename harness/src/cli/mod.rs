@@ -70,7 +70,7 @@ enum Command {
     Verify(verify::VerifyArgs),
     /// Find out whether Tandem can replace your nodes, at a copy of your settings and database
     Rehearse(rehearse::RehearseArgs),
-    /// Measure one thing: latency, config, load, fleet, capacity or scaling
+    /// Measure one thing: latency, config, load, requests, fleet, capacity or scaling
     #[command(subcommand)]
     Bench(bench::Bench),
     /// Compare the responses of a server with those of real Nacos
