@@ -46,7 +46,7 @@ pub(super) fn samples(history: &HistoryIndex<'_>) -> Vec<TimelineSample> {
                 let first = op.tries.first().and_then(|it| it.status);
                 (op.due, first.is_some_and(|it| (200..300).contains(&it)))
             }
-            Event::Publish(it) => (it.sent, it.outcome == Outcome::Ok),
+            Event::Publish(it) if !it.is_invalid => (it.sent, it.outcome == Outcome::Ok),
             Event::Persistent(it) => (it.sent, matches!(it.outcome, Outcome::Ok | Outcome::Value(_))),
             _ => continue,
         };

@@ -134,7 +134,8 @@ impl Configs {
             Err(ClientError::Refused { status, body, .. }) => format!("{status} {body}"),
             Err(error) => error.to_string(),
         };
-        self.recorder.add(Event::Publish(Publish { config, content, node: *node, sent, done, response, outcome }));
+        let publish = Publish { config, content, node: *node, sent, done, response, outcome, is_invalid };
+        self.recorder.add(Event::Publish(publish));
         outcome
     }
 

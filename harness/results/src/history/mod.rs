@@ -404,6 +404,9 @@ pub struct Publish {
     pub response: String,
     /// Result of the publish; never a value.
     pub outcome: Outcome,
+    /// Whether the harness has made it invalid, so that servers refuse it. Not known up to 0.2.0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_invalid: bool,
 }
 
 /// An answered read of a configuration.

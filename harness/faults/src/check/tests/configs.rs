@@ -13,7 +13,8 @@ const THERE: Option<&str> = Some("a=1");
 
 fn publish(config: u32, outcome: Outcome) -> Event {
     let (content, response) = ("a=1".to_owned(), format!("{outcome:?}"));
-    Event::Publish(Publish { config, content, node: 0, sent: 30 * S, done: 31 * S, response, outcome })
+    let is_invalid = config == REFUSED;
+    Event::Publish(Publish { config, content, node: 0, sent: 30 * S, done: 31 * S, response, outcome, is_invalid })
 }
 
 fn read(config: u32, node: usize, at: Us, content: Option<&str>) -> Event {
@@ -138,4 +139,10 @@ fn a_node_or_its_listener_learns_too_late() {
     for in_time in [late(32, 0, 41), late(32, 2, 42), late_listener(54, 2, 64)] {
         assert_eq!(judged(&in_time).verdict, Verdict::Pass);
     }
+}
+
+#[test]
+fn a_publish_that_is_invalid_on_purpose_is_no_failed_request() {
+    let failed = |outcome| judged(&tale(outcome, &[])).samples.iter().map(|it| it.requests - it.answered).sum::<u64>();
+    assert_eq!([failed(Outcome::Ok), failed(Outcome::Failed)], [0, 1]);
 }

@@ -239,6 +239,7 @@ fn an_old_content_is_excused_only_if_no_tandem_node_has_written_or_alone_serves_
         for (at, node) in (50..).zip(writers) {
             let (content, response, sent) = (format!("v{at}"), String::new(), at * S);
             tale.others.push(Event::Publish(Publish {
+                is_invalid: false,
                 config: 0,
                 content,
                 node,
