@@ -48,6 +48,11 @@ enum State {
 }
 
 impl State {
+    fn keeps_nodes_down(&self) -> bool {
+        let starts = |deed: &Deed| matches!(deed, Deed::Start { .. } | Deed::Resume { .. });
+        matches!(self, Self::Holds { undo, .. } if undo.iter().any(starts))
+    }
+
     fn answering(nodes: Vec<usize>, since: Us, snapshots: SnapshotWatch) -> Self {
         Self::Answering { nodes, since, began: Instant::now(), hung: HangWatch::default(), snapshots }
     }
@@ -239,8 +244,12 @@ impl<'a> Timeline<'a> {
         Ok(())
     }
 
-    /// Waits until every node is usable.
+    /// Waits until every node is usable. Faults that keep a node down for some time end first.
     async fn ready(&mut self, step: &Step) -> Result<()> {
+        let starts = self.active.iter().filter(|fault| fault.state.keeps_nodes_down()).filter_map(|fault| fault.until);
+        if let Some(last_start) = starts.max() {
+            self.pass_until(last_start).await?;
+        }
         let limit = step.within.unwrap_or(READY_WITHIN).get();
         tokio::select! {
             ready = self.cluster.wait_ready(limit, self.context.progress) => ready.map(drop),

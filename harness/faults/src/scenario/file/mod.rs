@@ -196,6 +196,7 @@ impl Scenario {
         for (number, step) in self.steps.iter().enumerate() {
             step.check(self.load.services).with_context(|| format!("step {} ({})", number + 1, step.action))?;
         }
+        self.check_waits()?;
         self.hold.check().context("[hold]")?;
         let persistent: Vec<_> = self.hold.checks.iter().filter(|it| hold::is_about_registers(it)).collect();
         if let Some(check) = persistent.first() {
@@ -225,6 +226,26 @@ impl Scenario {
         let mut shapes = BTreeSet::new();
         for it in &self.not_for {
             ensure!(shapes.insert(it.shape), "[[not-for]] names {} twice", it.shape);
+        }
+        Ok(())
+    }
+
+    /// Refuses a wait for all nodes while one is down until a heal.
+    fn check_waits(&self) -> Result<()> {
+        let mut down = None;
+        for (number, step) in (1..).zip(&self.steps) {
+            if let Some(cause) = down.filter(|_| step.action == Action::WaitReady || step.one_by_one) {
+                bail!(
+                    "step {number} waits for a node that nothing starts; give step {cause} a `for`, or add a step \"heal\""
+                );
+            }
+            match step.action {
+                Action::Heal => down = None,
+                Action::Kill | Action::Stop | Action::Empty | Action::Pause if step.lasts.is_none() => {
+                    down = Some(number)
+                }
+                _ => {}
+            }
         }
         Ok(())
     }

@@ -49,6 +49,7 @@ fn a_slip_is_told_in_one_sentence_with_the_right_word() {
             "[hold]\nchecks = [\"agreemnt\"]\n",
             "[hold]: there is no check \"agreemnt\"; did you mean \"agreement\"?",
         ),
+        (&format!("{kill}[[step]]\ndo = \"wait-ready\""), HOLD, "step 2 waits for a node that nothing starts"),
         (kill, "[hold]\nchecks = []\n", "`checks` is empty"),
         (kill, "[hold]\nchecks = [\"no-lost-write\"]\n", "needs persistent data"),
         (kill, "[hold]\nchecks = [\"no-zombie\"]\n", "the check \"no-zombie\" needs clients that die"),
