@@ -172,6 +172,15 @@ pub struct FaultFigure {
     pub max: f64,
 }
 
+impl FaultFigure {
+    /// The longest time without an acknowledged publish, from the first fault on.
+    pub const PUBLISH_PAUSE: &str = "longest pause of publishes";
+    /// For each gRPC subscriber, the longest time for which its list had an instance whose client had stopped.
+    pub const KEPT_DEAD: &str = "a subscriber kept a dead instance";
+    /// For each gRPC subscriber, the longest time for which its list lacked an instance whose client ran.
+    pub const LACKED_LIVE: &str = "a subscriber lacked a live instance";
+}
+
 /// An event of a scenario: a moment, or a fault with a duration.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TimelineEvent {

@@ -85,7 +85,7 @@ fn id(fault: &Fault) -> String {
 }
 
 /// The link to the panel of a run.
-pub(super) fn link(fault: &Fault) -> String {
+pub(crate) fn link(fault: &Fault) -> String {
     format!("#{}", id(fault))
 }
 
@@ -102,23 +102,55 @@ pub(super) fn section(results: &Results) -> Section {
     Section::new("faults", "Faults", blocks)
 }
 
+/// A figure of a run in a table: the title of its column, and its text if the run has measured it.
+type Column = (&'static str, fn(&Fault) -> Option<String>);
+
+const COLUMNS: [Column; 9] = [
+    ("Failed at the first node", |fault| {
+        let Felt { unanswered, requests, .. } = Felt::of(fault);
+        Some(format!("{} of {}", format::count(unanswered), format::count(requests)))
+    }),
+    ("Publishes paused", |fault| longest(fault, FaultFigure::PUBLISH_PAUSE)),
+    ("Dead instance kept", |fault| longest(fault, FaultFigure::KEPT_DEAD)),
+    ("Live instance lacking", |fault| longest(fault, FaultFigure::LACKED_LIVE)),
+    ("Missing at most", |fault| Some(format::count(Felt::of(fault).missing))),
+    ("Lost", |fault| Some(format::count(fault.lost_acked))),
+    ("Of these, configurations", |fault| {
+        fault.checks.iter().find(|check| check.check == "no-lost-config").map(|check| format::count(check.count))
+    }),
+    ("Resurrected", |fault| Some(format::count(fault.resurrected))),
+    ("All agree after", |fault| {
+        let never = fault.unrecovered_ms.map(|ms| format!("more than {}", format::value(ms, "ms")));
+        fault.recovery_ms.map(precision::polled).or(never)
+    }),
+];
+
+/// The largest value of a time that the run has measured, in ms.
+pub(crate) fn longest_ms(fault: &Fault, what: &str) -> Option<f64> {
+    fault.figures.iter().find(|figure| figure.what == what).map(|figure| figure.max)
+}
+
+fn longest(fault: &Fault, what: &str) -> Option<String> {
+    longest_ms(fault, what).map(|ms| format::value(ms, "ms"))
+}
+
 /// A row for each scenario at each target.
 pub(crate) fn table(results: &Results) -> Table {
-    let figures = ["Failed at the first node", "Missing at most", "Lost", "Resurrected", "All agree after"];
-    let mut table = Table::new(&["Scenario", "Target", "Verdict"], &figures);
-    for fault in &results.faults {
-        let felt = Felt::of(fault);
-        let never = felt.unrecovered_ms.map(|ms| format!("more than {}", format::value(ms, "ms")));
-        table.rows.push(vec![
-            Cell::new(&fault.scenario).link(link(fault)),
-            target_cell(results, &fault.target),
-            Cell::verdict(fault.outcome),
-            Cell::new(format!("{} of {}", format::count(felt.unanswered), format::count(felt.requests))),
-            Cell::count(felt.missing),
-            Cell::count(felt.lost),
-            Cell::count(fault.resurrected),
-            Cell::new(felt.recovery_ms.map(precision::polled).or(never).as_deref().unwrap_or(format::NONE)),
-        ]);
+    let row = |fault: &Fault| {
+        let scenario = Cell::new(&fault.scenario).link(link(fault));
+        vec![scenario, target_cell(results, &fault.target), Cell::verdict(fault.outcome)]
+    };
+    with_figures(&["Scenario", "Target", "Verdict"], results.faults.iter().map(|fault| (row(fault), fault)).collect())
+}
+
+/// A table whose rows go on with the figures of their runs. A column that no run has measured is left out.
+pub(crate) fn with_figures(titles: &[&str], rows: Vec<(Vec<Cell>, &Fault)>) -> Table {
+    let is_measured = |(_, text): &Column| rows.iter().any(|(_, fault)| text(fault).is_some());
+    let columns = Vec::from_iter(COLUMNS.into_iter().filter(is_measured));
+    let mut table = Table::new(titles, &Vec::from_iter(columns.iter().map(|(title, _)| *title)));
+    for (mut row, fault) in rows {
+        row.extend(columns.iter().map(|(_, text)| Cell::new(text(fault).as_deref().unwrap_or(format::NONE))));
+        table.rows.push(row);
     }
     table
 }

@@ -1,7 +1,7 @@
 //! Publishes reports as a folder of pages. The pages open from disk, without network or server.
 //!
 //! # Layout of the folder
-//! - `index.html`, `compatibility.html`, `method.html`
+//! - `index.html`, `compatibility.html`, `faults.html`, `method.html`
 //! - `nacos-VERSION.html`: the cases of all servers beside a version; `product-NAME-VERSION.html`: all about one server
 //! - `runs/ID/index.html` with `results.json` beside it
 //! - `PAGE.1.html`, `PAGE.2.html`, …: the panels of a page that would be too large with them
@@ -12,6 +12,7 @@
 
 mod badge;
 pub(crate) mod boards;
+pub(crate) mod matrix;
 mod pages;
 mod split;
 

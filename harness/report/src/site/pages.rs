@@ -7,6 +7,7 @@ use tandem_results::{Conformance, Level, Results, Target};
 
 use super::badge::{Badge, slug};
 use super::boards::{self, Board, Column};
+use super::matrix::Matrix;
 use crate::page::{Block, Cell, Page, Section, Table};
 use crate::sections::language::Language;
 use crate::sections::{about, cases, counts, losses};
@@ -20,6 +21,7 @@ pub(super) fn all(runs: &[Results], boards: &[Board<'_>], badges: &[Badge]) -> V
     let mut pages = vec![
         ("index".to_owned(), overview(runs, boards, &products, badges)),
         ("compatibility".to_owned(), compatibility(boards)),
+        ("faults".to_owned(), Matrix::of(runs).page()),
         ("method".to_owned(), method(runs)),
     ];
     pages.extend(boards.iter().map(|board| (board_name(board), board_page(board))));
@@ -28,7 +30,7 @@ pub(super) fn all(runs: &[Results], boards: &[Board<'_>], badges: &[Badge]) -> V
     pages
 }
 
-fn page(title: &str, subtitle: &str, mut sections: Vec<Section>) -> Page {
+pub(super) fn page(title: &str, subtitle: &str, mut sections: Vec<Section>) -> Page {
     sections.retain(|section| !section.blocks.is_empty());
     Page { title: format::one_line(title, 200), subtitle: subtitle.to_owned(), sections, ..Page::default() }
 }
@@ -41,7 +43,7 @@ fn product_name(product: &str) -> String {
     format!("product-{}", slug(product))
 }
 
-fn report_of(run: &Results) -> String {
+pub(super) fn report_of(run: &Results) -> String {
     format!("runs/{}/index.html", run.run.id)
 }
 

@@ -24,7 +24,8 @@ impl Site {
     /// Adds `NAME.html` in a folder, which is empty or ends with a slash.
     pub(super) fn add(&mut self, folder: &str, name: &str, mut page: Page) -> anyhow::Result<()> {
         let root = "../".repeat(folder.matches('/').count());
-        let main_pages = [("Overview", "index"), ("Compatibility", "compatibility"), ("Method", "method")];
+        let main_pages =
+            [("Overview", "index"), ("Compatibility", "compatibility"), ("Faults", "faults"), ("Method", "method")];
         page.site = main_pages.map(|(title, name)| Cell::new(title).link(format!("{root}{name}.html"))).into();
         let mut html = self.renderer.html(&page)?;
         if html.len() > WHOLE_BYTES_MAX {

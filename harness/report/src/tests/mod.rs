@@ -6,6 +6,7 @@ mod browser;
 mod decision;
 mod figures;
 pub mod fixture;
+mod matrix;
 mod measure;
 mod page;
 mod precision;

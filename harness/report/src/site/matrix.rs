@@ -1,0 +1,168 @@
+//! The page of a site with the runs of `tandem fault`: each scenario at each target.
+//!
+//! A cell is the newest run of its scenario at its target. A violation is a *finding* only if two runs of that commit have
+//! violated the same check, each on a machine that was not overloaded.
+
+use std::collections::BTreeSet;
+
+use indexmap::IndexMap;
+use tandem_results::{Fault, FaultCheck, Outcome, Results, quoted};
+
+use super::pages::{page, report_of};
+use crate::conditions;
+use crate::page::{Block, Cell, Page, Section, Table, Tone, anchor};
+use crate::sections::faults;
+
+const FIGURES: &str = "Times count from the first fault on, and each is the longest of its run. Publishes are paused while a node \
+    without a fault acknowledges none; where all nodes have one, while no node does. An instance is dead once its client has \
+    deregistered it or has ended, and lists are those of gRPC subscribers. Lost is what a node lacks or serves in an old form after it \
+    was acknowledged. A failed request counts although official clients then try the next node.";
+
+/// A scenario at a target in one run.
+#[derive(Clone, Copy)]
+pub(crate) struct Played<'a> {
+    pub(crate) results: &'a Results,
+    pub(crate) fault: &'a Fault,
+}
+
+impl<'a> Played<'a> {
+    fn link(self) -> String {
+        format!("{}{}", report_of(self.results), faults::link(self.fault))
+    }
+
+    fn violated(self) -> impl Iterator<Item = &'a FaultCheck> {
+        let has_failed = self.fault.outcome == Outcome::Fail;
+        self.fault.checks.iter().filter(move |check| has_failed && check.is_demanded && check.outcome == Outcome::Fail)
+    }
+}
+
+/// The runs of `tandem fault` in a site.
+pub(crate) struct Matrix<'a> {
+    runs: Vec<&'a Results>,
+    pub(crate) scenarios: BTreeSet<&'a str>,
+    pub(crate) targets: BTreeSet<&'a str>,
+    /// By scenario and target, the newest first.
+    played: IndexMap<[&'a str; 2], Vec<Played<'a>>>,
+}
+
+impl<'a> Matrix<'a> {
+    /// `runs` begin with the newest.
+    pub(crate) fn of(runs: &'a [Results]) -> Self {
+        let runs = Vec::from_iter(runs.iter().filter(|results| results.run.profile == "fault"));
+        let mut played = IndexMap::<_, Vec<_>>::new();
+        for results in &runs {
+            for fault in &results.faults {
+                played.entry([&*fault.scenario, &*fault.target]).or_default().push(Played { results, fault });
+            }
+        }
+        let scenarios = played.keys().map(|[scenario, _]| *scenario).collect();
+        let targets = played.keys().map(|[_, target]| *target).collect();
+        Self { runs, scenarios, targets, played }
+    }
+
+    fn all(&self, scenario: &'a str, target: &'a str) -> &[Played<'a>] {
+        self.played.get(&[scenario, target]).map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn newest(&self, scenario: &'a str, target: &'a str) -> Option<Played<'a>> {
+        self.all(scenario, target).first().copied()
+    }
+
+    /// The runs of a cell at the commit of the newest one.
+    fn repetitions(&self, scenario: &'a str, target: &'a str) -> Vec<Played<'a>> {
+        let all = self.all(scenario, target);
+        let commit = all.first().map(|newest| &newest.results.run.git_commit);
+        all.iter().filter(|played| Some(&played.results.run.git_commit) == commit).copied().collect()
+    }
+
+    /// The checks that two undisturbed runs have violated, each with the newer run.
+    fn findings(&self, scenario: &'a str, target: &'a str) -> Vec<(Played<'a>, &'a FaultCheck)> {
+        let mut by_check = IndexMap::<&str, Vec<_>>::new();
+        for played in self.repetitions(scenario, target) {
+            for check in played.violated().filter(|_| conditions::disturbances(played.results).is_empty()) {
+                by_check.entry(&check.check).or_default().push((played, check));
+            }
+        }
+        by_check.values().filter(|runs| runs.len() > 1).filter_map(|runs| runs.first().copied()).collect()
+    }
+
+    /// The verdict with a link to its timeline, or the reason why there is none.
+    pub(crate) fn verdict(&self, scenario: &'a str, target: &'a str) -> Cell {
+        let runs = self.repetitions(scenario, target);
+        let failures = Vec::from_iter(runs.iter().filter(|played| played.fault.outcome == Outcome::Fail));
+        let Some(shown) = failures.first().copied().or(runs.first()) else {
+            let what = format!("{scenario} at {target}");
+            let skipped = self.runs.iter().flat_map(|results| &results.skipped).find(|skipped| skipped.what == what);
+            return Cell::new("not run").tone(Tone::Faint).note(skipped.map_or("", |skipped| &skipped.reason));
+        };
+        let verdict = match shown.fault.outcome {
+            Outcome::Fail if self.findings(scenario, target).is_empty() => Cell::new("not confirmed")
+                .tone(Tone::Unsure)
+                .note(format!("{} of {} runs failed", failures.len(), runs.len())),
+            Outcome::Error => Cell::verdict(Outcome::Error).note(shown.fault.violations.first().map_or("", |it| it)),
+            outcome => Cell::verdict(outcome),
+        };
+        verdict.link(shown.link())
+    }
+
+    fn verdicts(&self) -> Table {
+        let titles = Vec::from_iter(["Scenario"].into_iter().chain(self.targets.iter().copied()));
+        let mut table = Table::new(&titles, &[]);
+        for scenario in &self.scenarios {
+            let name = Cell::new(scenario).link(format!("#{}", anchor("figures", scenario)));
+            let verdicts = self.targets.iter().map(|target| self.verdict(scenario, target));
+            table.rows.push([name].into_iter().chain(verdicts).collect());
+        }
+        table
+    }
+
+    /// What held at a target, and each finding with its evidence and its command.
+    fn analysis(&self, target: &'a str) -> Vec<Block> {
+        let has_held = |scenario: &&'a str| {
+            let runs = self.repetitions(scenario, target);
+            !runs.is_empty() && runs.iter().all(|played| played.fault.outcome == Outcome::Pass)
+        };
+        let held = Vec::from_iter(self.scenarios.iter().copied().filter(has_held));
+        let mut blocks = vec![Block::heading(target)];
+        blocks.extend((!held.is_empty()).then(|| Block::text(&format!("Every check held in: {}.", held.join(", ")))));
+        for scenario in &self.scenarios {
+            let findings = self.findings(scenario, target);
+            for (played, check) in &findings {
+                let evidence = check.violations.first().map_or("", |violation| &violation.says);
+                let finding = Cell::new(format!("{scenario} violates {}", check.check));
+                blocks.push(Block::Text(finding.note(evidence).link(played.link())));
+            }
+            let command = format!("tandem fault {} {}", quoted(scenario), quoted(target));
+            blocks.extend((!findings.is_empty()).then_some(Block::Code(command)));
+        }
+        blocks
+    }
+
+    fn figures(&self, scenario: &'a str) -> Section {
+        let played = Vec::from_iter(self.targets.iter().filter_map(|target| self.newest(scenario, target)));
+        let row = |played: &Played<'a>| {
+            let target = Cell::new(&played.fault.target).link(played.link());
+            (vec![target, Cell::verdict(played.fault.outcome)], played.fault)
+        };
+        let table = faults::with_figures(&["Target", "Verdict"], played.iter().map(row).collect());
+        Section::new(&anchor("figures", scenario), scenario, Vec::from_iter(table.block()))
+    }
+
+    pub(super) fn page(&self) -> Page {
+        let rule = "A verdict links its timeline. It is \"fail\" only if a second run has violated the same check.";
+        let verdicts = match self.verdicts().block() {
+            Some(table) => vec![table, Block::note(rule)],
+            None => vec![Block::text("No run of tandem fault is published here.")],
+        };
+        let analysis = self.targets.iter().flat_map(|target| self.analysis(target));
+        let mut sections = vec![
+            Section::new("verdicts", "Verdicts", verdicts),
+            Section::new("findings", "What held, and what did not", analysis.collect()),
+        ];
+        if !self.scenarios.is_empty() {
+            sections.push(Section::new("figures", "What clients felt", vec![Block::text(FIGURES)]));
+        }
+        sections.extend(self.scenarios.iter().map(|scenario| self.figures(scenario)));
+        page("Faults", "The same faults at each product, under the same load.", sections)
+    }
+}
