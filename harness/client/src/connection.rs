@@ -72,12 +72,17 @@ impl Connection {
     }
 
     /// Opens a gRPC connection of its own, like one official client. The stream has the server's pushes, and must be read.
+    /// `from` is its local address.
     ///
     /// # Errors
     /// When the connection fails.
-    pub fn with_stream<'a>(address: &'a str, access: &'a Arc<Access>) -> Exchange<'a, (Self, Stream)> {
+    pub fn with_stream<'a>(
+        address: &'a str,
+        access: &'a Arc<Access>,
+        from: Option<IpAddr>,
+    ) -> Exchange<'a, (Self, Stream)> {
         Box::pin(async move {
-            let (client, stream) = GrpcClient::connect_client(address, access).await?;
+            let (client, stream) = GrpcClient::connect_client(address, access, from).await?;
             Ok((Self { grpc: Grpc::Own(client), ..Self::to(address, access, 0)? }, stream))
         })
     }

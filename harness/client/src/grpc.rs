@@ -3,6 +3,7 @@
 //! Both gRPC methods of a client use one connection, and the server identifies the client by it.
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use std::{fmt, io};
@@ -221,14 +222,14 @@ pub struct Stream {
 impl GrpcClient {
     /// Opens a connection to the node with this HTTP address (`host:port`), without setting it up.
     pub fn open(address: &str) -> Exchange<'_, Self, Status> {
-        Box::pin(async move { Self::dial(address, &Access::default()).await })
+        Box::pin(async move { Self::dial(address, &Access::default(), None).await })
     }
 
     /// As [`Self::open`], with the TLS and the token of an access.
     pub fn open_by<'a>(address: &'a str, access: &'a Access) -> Exchange<'a, Self, Status> {
         Box::pin(async move {
             let token = access.token_text(address).await.map_err(|error| Status::unauthenticated(error.to_string()))?;
-            Ok(Self { token: token.map(Secret), ..Self::dial(address, access).await? })
+            Ok(Self { token: token.map(Secret), ..Self::dial(address, access, None).await? })
         })
     }
 
@@ -237,13 +238,14 @@ impl GrpcClient {
         Box::pin(async move { Self::open_by(address, access).await?.greet(answers).await })
     }
 
-    async fn dial(address: &str, access: &Access) -> Result<Self, Status> {
+    /// `from` is the local address of a connection without TLS.
+    async fn dial(address: &str, access: &Access, from: Option<IpAddr>) -> Result<Self, Status> {
         let tls = access.tls.as_ref();
         let unusable = || Status::new(Code::InvalidArgument, format!("{address} is no address of a node"));
         let peer = access.grpc_address(address).ok_or_else(unusable)?;
         let scheme = if tls.is_some() { "https" } else { "http" };
         let endpoint = Endpoint::from_shared(format!("{scheme}://{peer}")).map_err(|_| unusable())?;
-        let endpoint = endpoint.connect_timeout(ASK_LIMIT).tcp_nodelay(true);
+        let endpoint = endpoint.connect_timeout(ASK_LIMIT).tcp_nodelay(true).local_address(from);
         let connected = match tls {
             None => endpoint.connect().await,
             Some(tls) => endpoint.connect_with_connector(Encrypted { peer: peer.clone(), tls: tls.clone() }).await,
@@ -255,12 +257,16 @@ impl GrpcClient {
     /// Connects like an official client: the server knows the connection when this returns. `answers` says whether the
     /// client acknowledges what it receives.
     pub fn connect(address: &str, answers: bool) -> Exchange<'_, (Self, Stream), Status> {
-        Box::pin(async move { Self::dial(address, &Access::default()).await?.greet(answers).await })
+        Box::pin(async move { Self::dial(address, &Access::default(), None).await?.greet(answers).await })
     }
 
     /// Like [`Self::connect`], for a client that acknowledges what it receives.
-    pub(crate) async fn connect_client(address: &str, access: &Access) -> Result<(Self, Stream), ClientError> {
-        let connected = async { Self::dial(address, access).await?.greet(true).await };
+    pub(crate) async fn connect_client(
+        address: &str,
+        access: &Access,
+        from: Option<IpAddr>,
+    ) -> Result<(Self, Stream), ClientError> {
+        let connected = async { Self::dial(address, access, from).await?.greet(true).await };
         let reason = |status: Status| format!("gRPC: {}", excerpt(status.message()));
         connected.await.map_err(|status| ClientError::Connect { address: address.to_owned(), reason: reason(status) })
     }

@@ -32,7 +32,7 @@ impl Lane {
         if let Some((client, _)) = open.as_ref().filter(|(_, reader)| !reader.is_finished()) {
             return Ok(client.clone());
         }
-        let (client, mut stream) = GrpcClient::connect_client(&self.address, access).await?;
+        let (client, mut stream) = GrpcClient::connect_client(&self.address, access, None).await?;
         let reader = tokio::spawn(async move { while stream.next().await.is_some() {} });
         *open = Some((client.clone(), AbortOnDropHandle::new(reader)));
         Ok(client)

@@ -1,5 +1,6 @@
 //! A convenient client of one node, with named calls, typed answers and a small connection pool.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -32,6 +33,8 @@ pub struct NacosClient {
     idle: Mutex<Vec<Connection>>,
     /// Whether the server has no `instance/statuses` for this user.
     lacks_statuses: AtomicBool,
+    /// The local address of [`Self::connect`].
+    from: Option<IpAddr>,
 }
 
 /// Answer of `GET /v1/ns/instance/list`, reduced to the fields that the harness needs.
@@ -93,7 +96,13 @@ impl NacosClient {
     /// Prepares a client for a node of a cluster. No connection is opened yet.
     #[must_use]
     pub fn with(address: &str, access: Arc<Access>) -> Self {
-        Self { address: address.to_owned(), access, idle: Mutex::default(), lacks_statuses: AtomicBool::new(false) }
+        Self {
+            address: address.to_owned(),
+            access,
+            idle: Mutex::default(),
+            lacks_statuses: AtomicBool::new(false),
+            from: None,
+        }
     }
 
     /// The requests of this client's protocol.
@@ -106,7 +115,13 @@ impl NacosClient {
     /// # Errors
     /// When the connection fails.
     pub fn connect(&self) -> Exchange<'_, (Connection, Stream)> {
-        Connection::with_stream(&self.address, &self.access)
+        Connection::with_stream(&self.address, &self.access, self.from)
+    }
+
+    /// A client of the same node that opens these connections from another local address.
+    #[must_use]
+    pub fn coming_from(&self, address: IpAddr) -> Self {
+        Self { from: Some(address), ..Self::with(&self.address, self.access.clone()) }
     }
 
     /// Address of the node: `host:port`.

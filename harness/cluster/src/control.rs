@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use anyhow::{Context, bail};
 use jiff::Timestamp;
 use serde_json::Value;
+use tandem_client::raft::peer_of;
 
 use super::seat::lines;
-use super::{Capability, Cluster, Node};
+use super::{Capability, Cluster, Node, NodeKind, rnacos};
 
 impl Cluster {
     /// Checks that the runtime of a node has a capability. The error is a sentence with the reason.
@@ -48,6 +49,11 @@ impl Cluster {
     /// Term and leader of the group of persistent instances, as a node reports them about itself. `None` if it knows no
     /// leader, or does not respond.
     pub async fn leader_at(&self, node: &Node) -> Option<(i64, String)> {
+        if node.kind == NodeKind::Rnacos {
+            let group = self.ask(node, rnacos::RAFT_PATH).await.ok()?;
+            let leader = self.nodes.get(rnacos::leader_in(&group)?)?;
+            return Some((group["current_term"].as_i64()?, peer_of(&leader.address).ok()?));
+        }
         let leader = node.membership(self.raft_group()).await?.leader?;
         Some((leader.term, leader.peer))
     }

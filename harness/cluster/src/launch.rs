@@ -75,13 +75,6 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
         !is_local || options.kubernetes.is_none(),
         "on Kubernetes the harness starts no database, records no messages and gives no network of its own"
     );
-    if options.with_mariadb && !is_nacos_2 {
-        let mut options = LaunchOptions { with_mariadb: false, ..options.clone() };
-        let database = Box::pin(MariaDb::start_for(&mut options)).await?;
-        let mut cluster = Box::pin(launch(spec, &options)).await?;
-        cluster.database = Some(database);
-        return Ok(cluster);
-    }
     let guard = Arc::new(Guard::start(options.guard_program.as_deref())?);
     let launchers = find_launchers(spec, options, &guard).await?;
     let mut cluster = prepare(spec, options, guard)?;
@@ -89,6 +82,10 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
         Box::pin(nacos2::share(&mut cluster, spec, &launchers, options)).await?;
     }
     let mut options = cluster.with_shared(options);
+    if options.with_mariadb && !is_nacos_2 {
+        let host = cluster.fabric.as_ref().map(|fabric| fabric.address(Endpoint::Clients));
+        cluster.database = Some(Box::pin(MariaDb::start_at(host, &mut options)).await?);
+    }
     if launchers.iter().any(|launcher| launcher.is_tandem()) {
         options.stand_in_for(launchers.iter().find_map(|it| it.official_version()).unwrap_or(DEFAULT_VERSION));
     }

@@ -7,13 +7,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use indexmap::IndexMap;
+use mysql_async::{Conn, OptsBuilder};
 use tempfile::TempDir;
 
 use super::access::FIRST_USER;
 use super::nacos::Nacos;
 use super::process::Running;
 use super::setup::{self, DatabaseServer, Setup};
-use super::{LaunchOptions, dump, java, launch};
+use super::{LaunchOptions, Network, dump, java, launch, obtain};
 use crate::guard::Guard;
 
 /// The property that chooses the database of a node.
@@ -35,10 +36,10 @@ const SETUP: &str = "CREATE DATABASE nacos DEFAULT CHARACTER SET utf8 COLLATE ut
 /// A running database server on a free port. It ends when dropped.
 #[derive(Debug)]
 pub struct MariaDb {
-    address: SocketAddr,
+    pub(crate) address: SocketAddr,
     // Dropped in this order: the process before its files.
-    process: Running,
-    _dir: TempDir,
+    pub(crate) process: Running,
+    pub(crate) dir: TempDir,
     _guard: Guard,
 }
 
@@ -57,19 +58,26 @@ impl MariaDb {
     /// # Errors
     /// When it is not installed or does not start.
     pub async fn start_for(options: &mut LaunchOptions) -> Result<Self> {
-        let database = Self::start_with(String::new(), None, options).await?;
+        Self::start_at(None, options).await
+    }
+
+    /// As [`Self::start_for`]. `host` is the address of the harness in a network of its own.
+    pub(super) async fn start_at(host: Option<Ipv4Addr>, options: &mut LaunchOptions) -> Result<Self> {
+        let database = Self::start_with(String::new(), host, options).await?;
         let schema = options.setup.clone().and_then(|setup| setup.schema);
         if options.access.authenticates && schema.is_some_and(|version| version.starts_with("3.")) {
             // These tables come without a user.
             options.properties.entry("tandem.auth.password".to_owned()).or_insert_with(|| FIRST_USER.to_owned());
         }
         // Official nodes need existing tables. Tandem creates them.
-        launch(&"tandem".parse()?, options).await?.shutdown().await?;
+        let creator = "tandem".parse()?;
+        obtain(&creator, options).await;
+        let beside_the_database = LaunchOptions { network: Network::Loopback, with_mariadb: false, ..options.clone() };
+        launch(&creator, &beside_the_database).await?.shutdown().await?;
         Ok(database)
     }
 
-    /// As [`Self::start_for`], with the tables that these statements create. `host` is the address of the harness in a
-    /// network of its own.
+    /// As [`Self::start_at`], with the tables that these statements create.
     pub(super) async fn start_with(
         schema: String,
         host: Option<Ipv4Addr>,
@@ -142,7 +150,7 @@ impl MariaDb {
             );
             std::thread::sleep(Duration::from_millis(100));
         }
-        Ok(Self { address: (host, port).into(), process, _dir: dir, _guard: guard })
+        Ok(Self { address: (host, port).into(), process, dir, _guard: guard })
     }
 
     /// Properties of nodes that use this server.
@@ -165,6 +173,13 @@ impl MariaDb {
     }
 }
 
+/// Connects to the database of the server at this address.
+pub(crate) async fn connect(address: SocketAddr) -> Result<Conn> {
+    let server = OptsBuilder::default().ip_or_hostname(address.ip().to_string()).tcp_port(address.port());
+    let login = server.prefer_socket(false).user(Some("tandem")).pass(Some("tandem")).db_name(Some("nacos"));
+    Ok(Conn::new(login).await?)
+}
+
 /// The statements that create the tables of a reference. It is fetched first, by this machine's own network.
 async fn schema_of(version: &str, options: &LaunchOptions) -> Result<String> {
     let (version, of_reference) = (version.to_owned(), LaunchOptions { nacos_home: None, ..options.clone() });
@@ -185,7 +200,7 @@ fn mysqld() -> Result<PathBuf> {
         .with_context(|| format!("there is no MySQL on this machine; set {MYSQLD_VARIABLE} to its mysqld"))
 }
 
-fn program(name: &str) -> Result<PathBuf> {
+pub(crate) fn program(name: &str) -> Result<PathBuf> {
     let found = FOLDERS.iter().map(|folder| Path::new(folder).join(name)).find(|path| path.exists());
     found.with_context(|| format!("there is no {name} on this machine (Debian: mariadb-server)"))
 }

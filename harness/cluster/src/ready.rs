@@ -212,7 +212,7 @@ impl Prober {
 
     /// r-nacos: the node knows a leader, and as many members as there are.
     async fn group_of(&self, node: &Node, size: usize) -> Result<(), String> {
-        let group = self.get_json(node, "/v1/raft/metrics").await?;
+        let group = self.get_json(node, super::rnacos::RAFT_PATH).await?;
         let members = group["membership_config"]["members"].as_array().map_or(0, Vec::len);
         match group["current_leader"].as_u64() {
             None => Err("no leader".to_owned()),

@@ -97,7 +97,7 @@ async fn is_console(node: &Node) -> bool {
 pub async fn serves_grpc(spec: &TargetSpec, options: &LaunchOptions) -> bool {
     if let Some(urls) = spec.urls() {
         let Ok(nodes) = nodes(urls, &options.access) else { return false };
-        let connected = join_all(nodes.iter().map(|it| Connection::with_stream(&it.address, &it.access))).await;
+        let connected = join_all(nodes.iter().map(|it| Connection::with_stream(&it.address, &it.access, None))).await;
         return connected.iter().all(Result::is_ok);
     }
     spec.node_kinds().all(|kind| match kind {

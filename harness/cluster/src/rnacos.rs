@@ -21,6 +21,14 @@ const VERSION: &str = "0.8.8";
 /// The package and its executable.
 const NAME: &str = "rnacos";
 
+/// Where a node describes its Raft group.
+pub(crate) const RAFT_PATH: &str = "/v1/raft/metrics";
+
+/// The position of the leader in such a description. Ids count from 1.
+pub(crate) fn leader_in(group: &serde_json::Value) -> Option<usize> {
+    usize::try_from(group["current_leader"].as_u64()?).ok()?.checked_sub(1)
+}
+
 /// An r-nacos server that can be started any number of times.
 #[derive(Debug, Clone)]
 pub(crate) struct Rnacos {
@@ -61,8 +69,9 @@ impl Rnacos {
     /// The first member founds the group.
     pub(crate) fn command(&self, seat: &Seat, options: &LaunchOptions) -> anyhow::Result<CommandLine> {
         let grpc = |member: &str| address_of(member).context("a member has no port");
+        let host = seat.listen_ip.or(seat.confinement().map(|(_, ip)| ip)).unwrap_or("0.0.0.0");
         let mut variables = vec![
-            ("RNACOS_SDK_HOST", seat.listen_ip.unwrap_or(&seat.ip).to_owned()),
+            ("RNACOS_SDK_HOST", host.to_owned()),
             ("RNACOS_HTTP_PORT", seat.port.to_string()),
             ("RNACOS_GRPC_PORT", seat.port.saturating_add(PORT_OFFSET).to_string()),
             // By default it logs every gRPC request, which no other target does.

@@ -23,6 +23,9 @@ use crate::compare::{Plan, steps};
 use crate::compat;
 use crate::say;
 
+/// The word for the scenarios that every product is compared by, and their folder.
+const CORE: &str = "core";
+
 /// Break clusters the same way under load, and judge what each of them keeps.
 ///
 /// A scenario is a file; --list shows those of this project, docs/faults.md says how to write one. Exits with 1 when a
@@ -30,7 +33,8 @@ use crate::say;
 /// alone are shown beside it. Exits with 2 when nothing could be run here.
 #[derive(Debug, Args)]
 pub(super) struct FaultArgs {
-    /// Scenarios and targets in any order. For example kill-and-restart mine.toml 3xtandem 2xnacos+tandem
+    /// Scenarios and targets in any order. For example kill-and-restart mine.toml 3xtandem 2xnacos+tandem. `core` stands
+    /// for the twelve faults that operators meet most
     #[arg(value_name = "SCENARIO|TARGET")]
     words: Vec<String>,
     /// Run all scenarios of this project
@@ -62,13 +66,18 @@ pub(super) struct FaultArgs {
 impl FaultArgs {
     /// The scenarios and targets of the command line.
     pub(super) fn chosen(&self) -> Result<(Vec<Scenario>, Vec<TargetSpec>)> {
-        let known = tandem_text::toml_files(&compat::folder(self.run.compat.as_deref())?.join("cases/faults"))?;
-        let names = || known.iter().filter_map(|file| file.file_stem()?.to_str());
+        let folder = compat::folder(self.run.compat.as_deref())?.join("cases/faults");
+        let known = tandem_text::toml_files(&folder)?;
+        let core = || known.iter().filter(|file| file.starts_with(folder.join(CORE))).cloned();
+        let names = || known.iter().filter_map(|file| file.file_stem()?.to_str()).chain([CORE]);
         let (mut files, mut targets) = (Vec::new(), Vec::new());
         for word in &self.words {
             let named = known.iter().find(|file| file.file_stem().is_some_and(|it| it == word.as_str()));
             match (named, TargetSpec::of_user(word)) {
-                (Some(_), _) if self.all => bail!("--all runs every scenario of this project, so name none"),
+                _ if self.all && (named.is_some() || word == CORE) => {
+                    bail!("--all runs every scenario of this project, so name none")
+                }
+                _ if word == CORE => files.extend(core()),
                 (Some(file), _) => files.push(file.clone()),
                 _ if word.ends_with(".toml") => files.push(word.into()),
                 (_, Ok(target)) => targets.push(target),
@@ -134,7 +143,7 @@ fn is_required() -> bool {
 
 /// Settable clocks make every read of a clock slower, so they are used only when a scenario sets one.
 fn clocks(scenarios: &[Scenario]) -> Clocks {
-    let is_set = scenarios.iter().flat_map(|it| &it.steps).any(|it| it.action == Action::Clock);
+    let is_set = scenarios.iter().any(|scenario| scenario.does(Action::Clock));
     if is_set && find_library().is_ok() { Clocks::Settable } else { Clocks::Real }
 }
 
@@ -200,7 +209,7 @@ fn examination(plan: &Plan, done: &[Done]) -> Examination {
     let mut examination = Examination::default();
     for (scenario, spec) in plan.scenarios.iter().flat_map(|it| plan.targets.iter().map(move |spec| (it, spec))) {
         let target = spec.to_string();
-        let is_only_shown = spec.is_all_nacos() && !scenario.seats_tandem() && !is_required();
+        let is_only_shown = (spec.is_all_nacos() || spec.has_rnacos()) && !scenario.seats_tandem() && !is_required();
         match done.iter().find(|it| it.names() == (scenario.name.as_str(), target.as_str())) {
             Some(Done::Ran(_)) => examination.examine(1),
             Some(Done::Skipped { is_unsuitable: true, reason, .. }) => examination.exempt(1, reason),

@@ -1,4 +1,5 @@
-//! Runs fault scenarios. A cluster is used for several scenarios, and is replaced when it does not become usable again.
+//! Runs fault scenarios. A cluster is used for several scenarios, and is replaced when it does not become usable again,
+//! or when the next scenario differs in logins or a database.
 //!
 //! Scenarios that measure short times come first, at one target after the other, while no other cluster runs. Each of
 //! the other scenarios then runs at all targets side by side.
@@ -10,7 +11,7 @@ use tandem_client::Protocol;
 use tandem_conformance::clients::{self, sdk::Sdk};
 use tandem_faults::scenario::{self, Attendants, JudgedRun, Program, Scenario};
 use tandem_targets::access::AccessOptions;
-use tandem_targets::{Cluster, LaunchOptions, NodeKind, Progress, TargetSpec};
+use tandem_targets::{Cluster, LaunchOptions, NodeKind, Progress, TargetSpec, nacos2};
 use tokio_util::sync::CancellationToken;
 
 use super::{Parts, Plan, steps};
@@ -28,8 +29,38 @@ const NO_DATABASE: &str =
 struct Seat {
     target: TargetSpec,
     cluster: Option<Cluster>,
-    /// Kind of each node after the launch, and whether it ran a former commit.
-    kinds: Vec<(NodeKind, bool)>,
+    /// Kind and address of each node after the launch, and whether it ran a former commit.
+    members: Vec<(NodeKind, String, bool)>,
+    /// What the cluster was given for its scenario.
+    additions: Additions,
+}
+
+/// What a scenario needs of a cluster, and the target and the options do not give it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Additions {
+    logins: bool,
+    database: bool,
+}
+
+impl Additions {
+    fn of(scenario: &Scenario, target: &TargetSpec, options: &LaunchOptions) -> Self {
+        let is_mixed_nacos_2 = nacos2::is_cluster(target) && !target.is_all_nacos();
+        let has_database = target.has_database || options.with_mariadb || options.setup.is_some() || is_mixed_nacos_2;
+        let takes_database = target.is_of_processes() && !target.has_rnacos() && options.kubernetes.is_none();
+        Self {
+            logins: scenario.needs.logins && target.urls().is_none(),
+            database: scenario.needs_database() && takes_database && !has_database,
+        }
+    }
+
+    fn to(self, parts: &Parts) -> Parts {
+        let mut parts = parts.clone();
+        if self.logins {
+            parts.options.authenticate();
+        }
+        parts.options.with_mariadb |= self.database;
+        parts
+    }
 }
 
 /// The result of a scenario at a target.
@@ -101,8 +132,9 @@ pub(crate) async fn play(plan: &Plan, parts: &Parts, run: &mut Run, told: impl F
         if stop.is_cancelled() {
             break;
         }
+        let Some(&(_, first)) = scenarios.first() else { continue };
         progress.step(&steps::launch(targets));
-        let mut seats = take_seats(targets, plan.require_all, parts, &mut run.record, stop, progress).await?;
+        let mut seats = take_seats(targets, first, plan.require_all, parts, &mut run.record, stop, progress).await?;
         has_started |= !seats.is_empty();
         for (number, scenario) in scenarios {
             if stop.is_cancelled() {
@@ -160,9 +192,10 @@ fn runs_of<'a>(done: &'a mut [Done], scenario: &Scenario) -> Vec<&'a mut JudgedR
     done.iter_mut().filter_map(|it| it.judged(&scenario.name)).collect()
 }
 
-/// Starts the targets one after the other.
+/// Starts the targets one after the other, for their first scenario.
 async fn take_seats(
     targets: &[TargetSpec],
+    first: &Scenario,
     require_all: bool,
     parts: &Parts,
     record: &mut Record,
@@ -171,7 +204,7 @@ async fn take_seats(
 ) -> Result<Vec<Seat>> {
     let mut seats = Vec::new();
     for target in targets {
-        match launch(parts, target, stop, progress).await {
+        match launch(parts, target, first, stop, progress).await {
             Ok(seat) => {
                 seat.cluster.iter().for_each(|it| record.target(it));
                 seats.push(seat);
@@ -184,15 +217,21 @@ async fn take_seats(
     Ok(seats)
 }
 
-async fn launch(parts: &Parts, target: &TargetSpec, stop: &CancellationToken, progress: &dyn Progress) -> Result<Seat> {
-    let cluster = unless_stopped(stop, parts.launch(target)).await?;
+async fn launch(
+    parts: &Parts,
+    target: &TargetSpec,
+    scenario: &Scenario,
+    stop: &CancellationToken,
+    progress: &dyn Progress,
+) -> Result<Seat> {
+    let additions = Additions::of(scenario, target, &parts.options);
+    let cluster = unless_stopped(stop, additions.to(parts).launch(target)).await?;
     progress.line(&format!("{target} is ready after {:.1} s", cluster.ready.as_secs_f64()));
-    let kinds = kinds(&cluster);
-    Ok(Seat { target: target.clone(), cluster: Some(cluster), kinds })
+    Ok(Seat { target: target.clone(), members: members(&cluster), cluster: Some(cluster), additions })
 }
 
-fn kinds(cluster: &Cluster) -> Vec<(NodeKind, bool)> {
-    cluster.nodes.iter().map(|it| (it.kind, it.is_former)).collect()
+fn members(cluster: &Cluster) -> Vec<(NodeKind, String, bool)> {
+    cluster.nodes.iter().map(|node| (node.kind, node.address.clone(), node.is_former)).collect()
 }
 
 /// Runs a scenario at a target, after its cluster has become usable.
@@ -203,11 +242,13 @@ async fn at(seat: &mut Seat, parts: &Parts, scenario: &Scenario, context: scenar
         return skipped(true, reason);
     }
     let (stop, progress) = (context.stop, context.progress);
-    if let Err(error) = usable(seat, parts, stop, progress).await {
+    if let Err(error) = usable(seat, parts, scenario, stop, progress).await {
         return skipped(false, format!("{error:#}"));
     }
+    // A node that takes over a seat must be like the others.
+    let options = &seat.additions.to(parts).options;
     match &mut seat.cluster {
-        Some(cluster) => judged(cluster, scenario, context).await,
+        Some(cluster) => judged(cluster, scenario, scenario::Context { options, ..context }).await,
         None => skipped(false, "there is no cluster".to_owned()),
     }
 }
@@ -298,9 +339,16 @@ pub(super) async fn installed(sdks: &'static [Sdk], options: &LaunchOptions) -> 
 }
 
 /// Waits until the cluster is as usable as after its launch. After the time limit, a new cluster replaces it.
-async fn usable(seat: &mut Seat, parts: &Parts, stop: &CancellationToken, progress: &dyn Progress) -> Result<()> {
-    if let Some(cluster) = &mut seat.cluster {
-        let is_whole = kinds(cluster) == seat.kinds;
+async fn usable(
+    seat: &mut Seat,
+    parts: &Parts,
+    scenario: &Scenario,
+    stop: &CancellationToken,
+    progress: &dyn Progress,
+) -> Result<()> {
+    let suits = seat.additions == Additions::of(scenario, &seat.target, &parts.options);
+    if let Some(cluster) = seat.cluster.as_mut().filter(|_| suits) {
+        let is_whole = members(cluster) == seat.members;
         if is_whole && cluster.wait_ready(READY_LIMIT, progress).await.is_ok() {
             return Ok(());
         }
@@ -309,6 +357,6 @@ async fn usable(seat: &mut Seat, parts: &Parts, stop: &CancellationToken, progre
     if let Some(cluster) = seat.cluster.take() {
         parts.shut_down(cluster, None).await?;
     }
-    *seat = launch(parts, &seat.target, stop, progress).await?;
+    *seat = launch(parts, &seat.target, scenario, stop, progress).await?;
     Ok(())
 }

@@ -11,14 +11,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use mysql_async::Conn;
 use mysql_async::prelude::Queryable as _;
-use mysql_async::{Conn, OptsBuilder};
 use regex::bytes::Regex;
 
 pub(super) use self::statements::STATEMENT_BYTES_MAX;
 use self::statements::Statements;
-use super::LaunchOptions;
 use super::setup::DatabaseServer;
+use super::{LaunchOptions, mariadb};
 use tandem_client::text::excerpt;
 
 const TABLES: &str = "config_info config_info_aggr config_info_beta config_info_gray config_info_tag config_tags_relation \
@@ -134,9 +134,7 @@ impl LaunchOptions {
 /// Loads the dump of the options, if any, and then adds their administrator. The official tables exist already.
 pub(super) async fn load(address: SocketAddr, server: DatabaseServer, options: &LaunchOptions) -> Result<()> {
     let Some((user, hash)) = options.access.administrator else { return Ok(()) };
-    let login =
-        OptsBuilder::default().ip_or_hostname(address.ip().to_string()).tcp_port(address.port()).prefer_socket(false);
-    let mut connection = Conn::new(login.user(Some("tandem")).pass(Some("tandem")).db_name(Some("nacos"))).await?;
+    let mut connection = mariadb::connect(address).await?;
     connection.query_drop("SET NAMES utf8mb4, foreign_key_checks = 0, sql_mode = 'NO_AUTO_VALUE_ON_ZERO'").await?;
     if let Some(Dump { file, database }) = &options.dump {
         options.progress.status(&format!("loading {}", file.display()));

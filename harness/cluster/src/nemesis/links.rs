@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use super::{Proof, own_network};
 use crate::Cluster;
-use crate::network::{Counts, Endpoint, Rule};
+use crate::network::{Counts, Endpoint, Fabric, Rule};
 
 /// Sender and receiver.
 pub(crate) type Direction = (Endpoint, Endpoint);
@@ -94,6 +94,12 @@ pub(super) fn passing(cluster: &Cluster, before: &Tally) -> Proof {
         return Proof::new(true, "no link had a rule");
     }
     Proof::new(all.forwarded > 0, format!("{} packets passed in {} healed directions", all.forwarded, before.len()))
+}
+
+/// Proves that the second host of the clients has lost packets, or loses none any more.
+pub(super) fn second_host_is_cut(cluster: &Cluster, expected: bool) -> Proof {
+    let lost = cluster.fabric().and_then(Fabric::lost_by_second_host).unwrap_or_default();
+    Proof::new((lost > 0) == expected, format!("{lost} packets cut"))
 }
 
 #[cfg(test)]

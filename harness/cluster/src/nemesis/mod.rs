@@ -1,11 +1,13 @@
-//! Faults of a running cluster, and the proof that each had an effect: processes, network, disks, clocks, members.
+//! Faults of a running cluster, and the proof that each had an effect: processes, network, disks, clocks, members, database.
 //!
 //! [`capability`] checks whether a cluster supports an action, [`apply`] performs it, and [`proof`] checks its effect
 //! afterwards. Without a proof, observations during the fault mean nothing.
 //!
-//! - `process`, `links`, `disk`, `clock`, `members`, `upgrade`: one kind of action each
+//! - `process`, `links`, `address`, `disk`, `clock`, `members`, `database`, `upgrade`: one kind of action each
 
+mod address;
 mod clock;
+mod database;
 mod disk;
 mod links;
 mod members;
@@ -16,9 +18,11 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, bail};
+use rustix::process::Signal;
 
 pub use clock::{Clocks, find_library};
 pub use clock::{variables as clock_variables, write as set_clock};
+pub use database::Rows;
 pub use disk::mount as mount_data;
 pub use links::between as directions;
 
@@ -84,6 +88,24 @@ pub enum Action {
     },
     /// Clears the rules of all links.
     HealNetwork,
+    /// Drops all packets of the clients at [`Fabric::second_host`](crate::network::Fabric::second_host), or lets them pass again.
+    SecondHost {
+        /// Whether they are dropped.
+        is_cut: bool,
+    },
+    /// Gives stopped nodes another address, also in all member lists. Only clients still reach them at the old one.
+    ChangeAddress {
+        /// Nodes that get one.
+        nodes: Vec<usize>,
+    },
+    /// Sends SIGSTOP to the database server.
+    PauseDatabase,
+    /// Sends it SIGCONT.
+    ResumeDatabase,
+    /// Writes a dump of the database.
+    DumpDatabase,
+    /// Loads the last dump, while the nodes run.
+    RestoreDatabase,
     /// Fills the data folder.
     DiskFull {
         /// Nodes with a full folder.
@@ -138,6 +160,7 @@ impl Action {
         match self {
             Self::Partition { .. } | Self::Links { .. } | Self::HealNetwork | Self::Wipe { .. } => true,
             Self::DiskFull { .. } | Self::DiskReadOnly { .. } | Self::DiskHeal { .. } => true,
+            Self::SecondHost { .. } | Self::ChangeAddress { .. } => true,
             other => other.needs_settable_clock(),
         }
     }
@@ -172,6 +195,10 @@ struct Before {
     removed: usize,
     /// Leader of the persistent naming data, as `ip:port` of its Raft port.
     leader: Option<String>,
+    /// Address of each node.
+    addresses: Vec<String>,
+    /// The configurations in a dump.
+    rows: Rows,
 }
 
 /// Evidence for the effect of an action.
@@ -213,6 +240,9 @@ pub fn capability(action: &Action, cluster: &Cluster) -> Result<(), String> {
         Action::RemoveMember { .. } | Action::AddMember { .. } => members::capability(cluster),
         Action::TransferLeader { to } => members::command_capability(cluster, *to),
         Action::Snapshot { nodes } => nodes.iter().try_for_each(|it| members::command_capability(cluster, *it)),
+        Action::PauseDatabase | Action::ResumeDatabase | Action::DumpDatabase | Action::RestoreDatabase => {
+            database::of(cluster).map(drop)
+        }
         _ => needs_own_network(cluster),
     }
 }
@@ -245,6 +275,17 @@ pub async fn apply(cluster: &mut Cluster, action: &Action) -> anyhow::Result<App
             before.links = links::set(cluster, links::from_to(from, to), rule)?;
         }
         Action::HealNetwork => before.links = links::heal(cluster)?,
+        Action::SecondHost { is_cut } => own_network(cluster)?.cut_second_host(*is_cut),
+        Action::ChangeAddress { nodes } => {
+            before.addresses = cluster.nodes.iter().map(|node| node.address.clone()).collect();
+            for node in nodes {
+                address::change(cluster, *node).await?;
+            }
+        }
+        Action::PauseDatabase => database::signal(cluster, Signal::STOP),
+        Action::ResumeDatabase => database::signal(cluster, Signal::CONT),
+        Action::DumpDatabase => before.rows = database::dump(cluster).await?,
+        Action::RestoreDatabase => database::restore(cluster).await?,
         Action::DiskFull { nodes } => disk::each(cluster, nodes, disk::fill)?,
         Action::DiskReadOnly { nodes } => disk::each(cluster, nodes, disk::make_read_only)?,
         Action::DiskHeal { nodes } => disk::each(cluster, nodes, disk::heal)?,
@@ -278,6 +319,13 @@ pub async fn proof(cluster: &Cluster, applied: &Applied) -> Proof {
         Action::Partition { .. } => links::disturbed(cluster, &before.links),
         Action::Links { rule, .. } if !rule.is_clear() => links::disturbed(cluster, &before.links),
         Action::Links { .. } | Action::HealNetwork => links::passing(cluster, &before.links),
+        Action::SecondHost { is_cut } => links::second_host_is_cut(cluster, *is_cut),
+        Action::ChangeAddress { nodes } => address::are_new(cluster, nodes, &before.addresses),
+        Action::PauseDatabase => database::is_frozen(cluster, true),
+        Action::ResumeDatabase => database::is_frozen(cluster, false),
+        Action::DumpDatabase => database::has_changed(cluster, &before.rows).await,
+        // The client fails at the first statement that does.
+        Action::RestoreDatabase => Proof::new(true, "the dump was loaded"),
         Action::DiskFull { nodes } => disk::refuses(cluster, nodes, disk::FULL),
         Action::DiskReadOnly { nodes } => disk::refuses(cluster, nodes, disk::READ_ONLY),
         Action::DiskHeal { nodes } => disk::accepts(cluster, nodes),
@@ -319,6 +367,7 @@ fn nodes_of(action: &Action) -> Vec<usize> {
         | Action::Resume { nodes }
         | Action::Upgrade { nodes }
         | Action::Wipe { nodes }
+        | Action::ChangeAddress { nodes }
         | Action::DiskFull { nodes }
         | Action::DiskReadOnly { nodes }
         | Action::DiskHeal { nodes }
@@ -326,7 +375,12 @@ fn nodes_of(action: &Action) -> Vec<usize> {
         | Action::ClockJump { nodes, .. } => nodes.clone(),
         Action::Partition { groups, .. } => of_endpoints(&mut groups.iter().flatten()),
         Action::Links { from, to, .. } => of_endpoints(&mut from.iter().chain(to)),
-        Action::HealNetwork => Vec::new(),
+        Action::HealNetwork
+        | Action::SecondHost { .. }
+        | Action::PauseDatabase
+        | Action::ResumeDatabase
+        | Action::DumpDatabase
+        | Action::RestoreDatabase => Vec::new(),
         Action::RemoveMember { member: node }
         | Action::AddMember { member: node }
         | Action::TransferLeader { to: node } => {

@@ -14,10 +14,24 @@ pub(super) type Port = usize;
 /// Maximum number of delayed packets on all links together. A slow link has its own, smaller limit.
 const WAITING_MAX: usize = 65_536;
 
+/// The port of the clients.
+const CLIENTS: Port = 0;
+
+/// A further address of the clients, which can lose its network by itself.
+#[derive(Debug)]
+pub(super) struct SecondHost {
+    pub(super) address: Ipv4Addr,
+    /// While it is cut off, the number of packets that it has lost.
+    pub(super) lost: Option<u64>,
+}
+
 /// All links between the endpoints, and the packets in transit.
 #[derive(Debug)]
 pub(super) struct Lines {
     addresses: Vec<Ipv4Addr>,
+    /// The addresses that endpoints have had. Only the clients reach them there, as by a name.
+    former: BTreeMap<Ipv4Addr, Port>,
+    pub(super) second_host: Option<SecondHost>,
     /// Links by sender and receiver.
     links: BTreeMap<(Port, Port), Link>,
     /// The links whose rule applies only to the packets for one TCP port.
@@ -43,7 +57,27 @@ impl Lines {
         let pairs = (0..ports).flat_map(|from| (0..ports).map(move |to| (from, to))).filter(|(from, to)| from != to);
         // Every link has its own random source, so that the traffic of a link does not influence others.
         let links = pairs.map(|(from, to)| ((from, to), Link::new(seed ^ ((from as u64) << 32 | to as u64)))).collect();
-        Self { addresses, links, narrowed: BTreeMap::new(), waiting: BinaryHeap::new(), sequence: 0 }
+        Self {
+            addresses,
+            former: BTreeMap::new(),
+            second_host: None,
+            links,
+            narrowed: BTreeMap::new(),
+            waiting: BinaryHeap::new(),
+            sequence: 0,
+        }
+    }
+
+    /// The number of addresses that the ports have, and have had.
+    pub(super) fn addresses_given(&self) -> usize {
+        self.addresses.len() + self.former.len()
+    }
+
+    /// Gives a port another address, and returns the one that it had.
+    pub(super) fn change_address(&mut self, port: Port, new: Ipv4Addr) -> Option<Ipv4Addr> {
+        let old = std::mem::replace(self.addresses.get_mut(port)?, new);
+        self.former.insert(old, port);
+        Some(old)
     }
 
     /// Changes the rule of one direction. Delayed packets arrive no later than the new rule allows.
@@ -84,7 +118,14 @@ impl Lines {
 
     /// Handles a new packet. Returns its receiver if the packet arrives at once. Delayed packets are queued.
     pub(super) fn send(&mut self, now: Duration, from: Port, packet: &[u8]) -> Option<Port> {
-        let to = self.port_of(destination(packet)?)?;
+        let ends @ [_, destination] = source_and_destination(packet)?;
+        if let Some(SecondHost { address, lost: Some(lost) }) = &mut self.second_host
+            && ends.contains(address)
+        {
+            *lost += 1;
+            return None;
+        }
+        let to = self.receiver(from, destination)?;
         let link = self.links.get_mut(&(from, to))?;
         let is_spared = self.narrowed.get(&(from, to)).is_some_and(|port| tcp_port(packet) != Some(*port));
         match if is_spared { link.pass(packet.len()) } else { link.send(now, packet.len()) } {
@@ -127,20 +168,19 @@ impl Lines {
         }
     }
 
-    fn port_of(&self, address: Ipv4Addr) -> Option<Port> {
-        self.addresses.iter().position(|it| *it == address)
+    fn receiver(&self, from: Port, address: Ipv4Addr) -> Option<Port> {
+        if self.second_host.as_ref().is_some_and(|host| host.address == address) {
+            return Some(CLIENTS);
+        }
+        let former = self.former.get(&address).filter(|_| from == CLIENTS).copied();
+        former.or_else(|| self.addresses.iter().position(|it| *it == address))
     }
 }
 
-/// Destination in an IPv4 header; `None` for other protocols, which members do not use.
-fn destination(packet: &[u8]) -> Option<Ipv4Addr> {
-    match packet.first()? >> 4 {
-        4 => {
-            let bytes: [u8; 4] = packet.get(16..20)?.try_into().ok()?;
-            Some(bytes.into())
-        }
-        _ => None,
-    }
+/// The addresses in an IPv4 header; `None` for other protocols, which members do not use.
+fn source_and_destination(packet: &[u8]) -> Option<[Ipv4Addr; 2]> {
+    let address = |at: usize| Some(Ipv4Addr::from(<[u8; 4]>::try_from(packet.get(at..at + 4)?).ok()?));
+    (packet.first()? >> 4 == 4).then_some([address(12)?, address(16)?])
 }
 
 /// Destination port of a TCP segment in an IPv4 packet.
@@ -198,6 +238,27 @@ mod tests {
         }
         assert_eq!(counts(&lines, 0, 1).forwarded, 1);
         assert_eq!(counts(&lines, 1, 0), Counts::default());
+    }
+
+    #[test]
+    fn only_clients_reach_a_node_at_its_former_address() {
+        let mut lines = lines();
+        assert_eq!(lines.change_address(2, [10, 77, 0, 4].into()), Some([10, 77, 0, 3].into()));
+        assert_eq!([0, 1].map(|from| lines.send(MS, from, &packet(3, 0))), [Some(2), None]);
+        assert_eq!([0, 1].map(|from| lines.send(MS, from, &packet(4, 0))), [Some(2); 2]);
+    }
+
+    #[test]
+    fn the_second_host_is_cut_in_both_directions_and_alone() {
+        let (mut lines, address) = (lines(), Ipv4Addr::new(10, 77, 0, 9));
+        let mut from_it = packet(2, 0);
+        from_it[12..16].copy_from_slice(&address.octets());
+        for (lost, arrivals) in [(None, [Some(1), Some(0), Some(0)]), (Some(0), [None, None, Some(0)])] {
+            lines.second_host = Some(SecondHost { address, lost });
+            let packets = [(0, from_it.clone()), (1, packet(9, 0)), (1, packet(1, 0))];
+            assert_eq!(packets.map(|(from, packet)| lines.send(MS, from, &packet)), arrivals);
+        }
+        assert_eq!(lines.second_host.unwrap().lost, Some(2));
     }
 
     #[test]

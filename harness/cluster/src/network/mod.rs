@@ -22,7 +22,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-use anyhow::bail;
+use anyhow::{Context as _, bail, ensure};
 
 pub(crate) use namespace::Namespace;
 pub use namespace::{ClientSide, inside};
@@ -30,7 +30,7 @@ pub use privilege::check;
 pub use privilege::{REQUIRE_VARIABLE, enter_user_namespace};
 pub use rule::{Counts, Rule};
 
-use lines::{Lines, Port};
+use lines::{Lines, Port, SecondHost};
 use switch::Switch;
 
 /// First two bytes of every address. The third byte identifies the network.
@@ -41,7 +41,10 @@ const NETWORK: [u8; 2] = [10, 77];
 const CLIENTS: u8 = 10;
 const FIRST_NODE: u8 = 11;
 
-/// Maximum number of nodes in a network.
+/// Last byte of the address of the clients on a host of their own.
+const SECOND_HOST: u8 = 9;
+
+/// Maximum number of nodes in a network, with the addresses that they have had.
 const NODES_MAX: usize = 88;
 
 /// An endpoint of a link.
@@ -79,6 +82,7 @@ impl Endpoint {
 #[derive(Debug)]
 pub struct Fabric {
     subnet: u8,
+    second_host: Ipv4Addr,
     nodes: Vec<Arc<Namespace>>,
     switch: Switch,
 }
@@ -105,11 +109,12 @@ impl Fabric {
         static SUBNET: AtomicU8 = AtomicU8::new(0);
         let subnet = SUBNET.fetch_add(1, Ordering::Relaxed);
         let addresses: Vec<Ipv4Addr> = (0..=nodes).map(|port| address(subnet, Endpoint::at(port))).collect();
+        let second_host = Ipv4Addr::new(NETWORK[0], NETWORK[1], subnet, SECOND_HOST);
         let mut devices = Vec::with_capacity(addresses.len());
         let mut namespaces = Vec::with_capacity(nodes);
         for (port, &address) in addresses.iter().enumerate() {
             devices.push(match Endpoint::at(port) {
-                Endpoint::Clients => namespace::open_device(&format!("tandem{subnet}"), address)?,
+                Endpoint::Clients => namespace::open_device(&format!("tandem{subnet}"), &[address, second_host])?,
                 Endpoint::Node(node) => {
                     let (namespace, device) = Namespace::with_device(address)?;
                     namespaces.push(Arc::new(namespace.with_mounts(|| mount(node))?));
@@ -117,10 +122,39 @@ impl Fabric {
                 }
             });
         }
-        Ok(Self { subnet, nodes: namespaces, switch: Switch::start(Lines::new(addresses, seed), devices)? })
+        let mut lines = Lines::new(addresses, seed);
+        lines.second_host = Some(SecondHost { address: second_host, lost: None });
+        Ok(Self { subnet, second_host, nodes: namespaces, switch: Switch::start(lines, devices)? })
     }
 
-    /// Address of an endpoint.
+    /// A further address that clients can connect from.
+    pub fn second_host(&self) -> Ipv4Addr {
+        self.second_host
+    }
+
+    /// Drops all packets from and to [`Self::second_host`], or lets them pass again.
+    pub(crate) fn cut_second_host(&self, is_cut: bool) {
+        let second_host = SecondHost { address: self.second_host, lost: is_cut.then_some(0) };
+        self.switch.with_lines(|lines, _| lines.second_host = Some(second_host));
+    }
+
+    /// The packets that this host has lost since it was cut off; `None` while it is not.
+    pub(crate) fn lost_by_second_host(&self) -> Option<u64> {
+        self.switch.with_lines(|lines, _| lines.second_host.as_ref()?.lost)
+    }
+
+    /// Gives a node an unused address. Only clients still reach it at the old one. Returns the old and the new address.
+    pub(crate) fn change_address(&self, node: usize) -> anyhow::Result<[Ipv4Addr; 2]> {
+        let unused = Endpoint::at(self.switch.with_lines(|lines, _| lines.addresses_given()));
+        ensure!(unused.port() <= NODES_MAX, "a network of its own has only {NODES_MAX} addresses for nodes");
+        let new = self.address(unused);
+        let old = self.switch.with_lines(|lines, _| lines.change_address(Endpoint::Node(node).port(), new));
+        let (old, namespace) = old.zip(self.namespace(node)).with_context(|| format!("there is no node {node}"))?;
+        namespace.change_address(old, new)?;
+        Ok([old, new])
+    }
+
+    /// The address with which an endpoint began.
     pub fn address(&self, of: Endpoint) -> Ipv4Addr {
         address(self.subnet, of)
     }

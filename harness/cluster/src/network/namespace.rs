@@ -32,10 +32,15 @@ const DEVICE_QUEUE: u32 = 10_000;
 /// Prefix length of the network with all endpoints, in bits.
 const PREFIX: u8 = 24;
 
+/// Prefix length of an address without a network.
+const SINGLE_HOST: u8 = 32;
+
 /// The namespaces of one node.
 #[derive(Debug)]
 pub(crate) struct Namespace {
     net: File,
+    /// Index of the device to the switch.
+    device: u32,
     mounts: Option<File>,
 }
 
@@ -45,8 +50,17 @@ impl Namespace {
         in_thread(|| {
             unshare(CloneFlags::CLONE_NEWNET).context("cannot make a network namespace")?;
             netlink::set_up(netlink::LOOPBACK)?;
-            let device = open_device(DEVICE, address)?;
-            Ok((Self { net: own("net")?, mounts: None }, device))
+            let device = open_device(DEVICE, &[address])?;
+            Ok((Self { net: own("net")?, device: device.if_index()?, mounts: None }, device))
+        })?
+    }
+
+    /// Makes `new` the address from which the node connects. It still accepts connections at `old`.
+    pub(super) fn change_address(&self, old: Ipv4Addr, new: Ipv4Addr) -> anyhow::Result<()> {
+        self.within(|| {
+            netlink::remove_address(self.device, old, PREFIX)?;
+            netlink::add_address(self.device, new, PREFIX)?;
+            netlink::add_address(self.device, old, SINGLE_HOST)
         })?
     }
 
@@ -82,8 +96,8 @@ fn own(kind: &str) -> anyhow::Result<File> {
     File::open(&path).with_context(|| format!("cannot open {}", path.display()))
 }
 
-/// Creates a non-blocking device in the calling thread's namespace, ready for use.
-pub(super) fn open_device(name: &str, address: Ipv4Addr) -> anyhow::Result<SyncDevice> {
+/// Creates a non-blocking device in the calling thread's namespace, ready for use. Connections come from its first address.
+pub(super) fn open_device(name: &str, addresses: &[Ipv4Addr]) -> anyhow::Result<SyncDevice> {
     let device = DeviceBuilder::new()
         .name(name)
         .mtu(MTU)
@@ -93,7 +107,9 @@ pub(super) fn open_device(name: &str, address: Ipv4Addr) -> anyhow::Result<SyncD
     let index = device.if_index().context("a network device without index")?;
     netlink::set_up(index)?;
     netlink::lengthen_queue(index, DEVICE_QUEUE)?;
-    netlink::add_address(index, address, PREFIX)?;
+    for address in addresses {
+        netlink::add_address(index, *address, PREFIX)?;
+    }
     Ok(device)
 }
 

@@ -14,6 +14,7 @@ pub(super) const LOOPBACK: u32 = 1;
 // Constants of linux/netlink.h, linux/rtnetlink.h and linux/if.h.
 const RTM_NEWLINK: u16 = 16;
 const RTM_NEWADDR: u16 = 20;
+const RTM_DELADDR: u16 = 21;
 const NLM_F_REQUEST: u16 = 0x1;
 const NLM_F_ACK: u16 = 0x4;
 const NLM_F_EXCL: u16 = 0x200;
@@ -51,6 +52,17 @@ fn change_link(device: u32, attributes: &[u8]) -> anyhow::Result<()> {
 
 /// Adds an address to a device, and a route to the network of this prefix length.
 pub(super) fn add_address(device: u32, address: Ipv4Addr, prefix: u8) -> anyhow::Result<()> {
+    let message = address_message(device, address, prefix);
+    ask(RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL, &message).with_context(|| format!("cannot set the address {address}"))
+}
+
+/// The reverse of [`add_address`].
+pub(super) fn remove_address(device: u32, address: Ipv4Addr, prefix: u8) -> anyhow::Result<()> {
+    let message = address_message(device, address, prefix);
+    ask(RTM_DELADDR, 0, &message).with_context(|| format!("cannot remove the address {address}"))
+}
+
+fn address_message(device: u32, address: Ipv4Addr, prefix: u8) -> Vec<u8> {
     // struct ifaddrmsg: family, prefix length, flags, scope; index. Then two attributes: length, kind, value.
     let mut message = vec![AF_INET, prefix, 0, 0];
     message.extend(device.to_ne_bytes());
@@ -59,7 +71,7 @@ pub(super) fn add_address(device: u32, address: Ipv4Addr, prefix: u8) -> anyhow:
         message.extend(kind.to_ne_bytes());
         message.extend(address.octets());
     }
-    ask(RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL, &message).with_context(|| format!("cannot set the address {address}"))
+    message
 }
 
 /// Sends a request and waits for the acknowledgement.

@@ -15,6 +15,8 @@ pub(super) struct Config<'a> {
     pub(super) reads: Vec<(Line, &'a ConfigRead)>,
     /// The last read at each node in the final phase.
     pub(super) last: BTreeMap<usize, (Line, &'a ConfigRead)>,
+    /// Its content in a restored database at the end.
+    pub(super) row: Option<(Line, Option<&'a str>)>,
 }
 
 impl<'a> Config<'a> {
@@ -47,6 +49,11 @@ pub(super) fn configs<'a>(history: &HistoryIndex<'a>) -> BTreeMap<u32, Config<'a
     }
     let calm = history.began(Phase::Final);
     for (line, event) in (1..).zip(history.events) {
+        if let Event::Row { config, content, .. } = event
+            && let Some(config) = configs.get_mut(config)
+        {
+            config.row = Some((line, content.as_deref()));
+        }
         let Event::ConfigRead(read) = event else { continue };
         let Some(config) = configs.get_mut(&read.config) else { continue };
         config.reads.push((line, read));

@@ -35,9 +35,9 @@ pub(super) struct Spell<'a> {
 }
 
 impl Spell<'_> {
-    /// Whether the fault harms this node. A fault without nodes harms all.
+    /// Whether the fault harms this node. A fault without nodes harms all, unless it is one of clients.
     pub(super) fn involves(&self, node: usize) -> bool {
-        self.fault.nodes.is_empty() || self.fault.nodes.contains(&node)
+        self.fault.nodes.is_empty() && self.fault.kind != "cut-host" || self.fault.nodes.contains(&node)
     }
 
     /// Whether the node is at either end of the links of the fault, or has the fault itself.
@@ -285,6 +285,8 @@ pub(super) fn latest(event: &Event) -> Us {
         | Event::ClientDropped { at, .. }
         | Event::CheckFailed { at, .. }
         | Event::SdkList { at, .. }
+        | Event::Held { at, .. }
+        | Event::Row { at, .. }
         | Event::GaveUp { at, .. } => *at,
         Event::Fault(it) => it.at,
         Event::Op(it) => it.done,
@@ -327,6 +329,10 @@ fn describe(event: &Event) -> String {
         Event::ClientDropped { node, .. } => format!("node {node} has dropped a live client of another one"),
         Event::CheckFailed { what, .. } => format!("a check failed: {what}"),
         Event::SdkList { sdk, held, .. } => format!("the official client {sdk} holds the ports {held:?}"),
+        Event::Held { subscriber, healthy, .. } => format!("subscriber {subscriber} has {} instances", healthy.len()),
+        Event::Row { config, content, .. } => {
+            format!("the database has {} of configuration {config}", content_name(content.as_deref()))
+        }
         Event::Op(op) => {
             let what = match op.kind {
                 OpKind::Register => "register",

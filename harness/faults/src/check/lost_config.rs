@@ -3,6 +3,9 @@
 //! That holds at the end. It also holds [`NOTICE_LIMIT`] after the acknowledgement, at nodes and at their listeners, unless a
 //! fault has affected the node or a writer within [`RETRIES`] before. The content of a later indefinite publish is right too.
 //!
+//! A restore of the database takes back what was written after its dump. Of such a configuration, every node must serve at the end what
+//! the database has then.
+//!
 //! The violation *began at an official node* if an official node has the wrong content, and no Tandem node has written the
 //! configuration: a row with a wrong time makes official nodes drop their own next write.
 //!
@@ -28,7 +31,10 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.unknown("no publish was acknowledged");
     }
     configs::demand_last_reads(history, &acknowledged, &mut finding);
-    for config in &acknowledged {
+    for (number, config) in configs.iter().filter(|(_, config)| is_taken_back(history, config)) {
+        compare_with_row(history, *number, config, &mut finding);
+    }
+    for config in acknowledged.iter().filter(|config| !is_taken_back(history, config)) {
         let due = config.reads.iter().filter_map(|&(line, read)| {
             let (published, publish) = config.last_with(Outcome::Ok, read.sent)?;
             let is_last = config.last.get(&read.node).is_some_and(|it| it.0 == line);
@@ -55,6 +61,26 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.figures.push(Figure::new("acknowledged updates", "1", vec![updates as f64]));
     }
     Some(finding)
+}
+
+/// Whether a configuration may have been written between a dump and its restore.
+fn is_taken_back(history: &HistoryIndex<'_>, config: &Config<'_>) -> bool {
+    let mut restores = history.faults.iter().filter(|spell| spell.fault.kind == "restore-database");
+    restores.any(|spell| config.publishes.iter().any(|(_, it)| it.done >= spell.fault.at && it.sent <= spell.until()))
+}
+
+fn compare_with_row(history: &HistoryIndex<'_>, number: u32, config: &Config<'_>, finding: &mut Finding) {
+    let Some((line, row)) = config.row else {
+        return finding.unknown("the restored database was not read at the end");
+    };
+    finding.examination.examine(config.last.len());
+    let wrong = Vec::from_iter(config.last.values().filter(|(_, read)| read.content.as_deref() != row));
+    let Some(&&read) = wrong.first() else { return };
+    finding.of_tandem += u64::from(wrong.iter().any(|(_, read)| history.was_tandem(read.node, read.sent)));
+    finding.violated(history, || {
+        let (row, served) = (configs::content_name(row), configs::reads(history, read));
+        (format!("configuration {number}: the restored database has {row}; {served}"), vec![line, read.0])
+    });
 }
 
 /// Whether a read has the content of this publish, or of a later one that may have been applied by then.

@@ -15,6 +15,7 @@ mod configs;
 mod curves;
 mod emptied;
 mod exclusion;
+mod felt;
 mod finding;
 mod history_index;
 mod lanes;
@@ -69,7 +70,7 @@ pub struct Judgement {
     pub unready: Vec<String>,
     /// The results of the checks for which the history has data.
     pub findings: Vec<Finding>,
-    /// Further measurements: how long changes took to reach other nodes, according to the looks.
+    /// Further measurements: what clients felt, and how long changes took to reach other nodes, according to the looks.
     pub figures: Vec<Figure>,
     /// Faults with their duration, and the phases.
     pub timeline: Vec<TimelineEvent>,
@@ -114,7 +115,7 @@ pub fn judge(events: &[Event]) -> Option<Judgement> {
         header,
         unready,
         findings,
-        figures: visibility::figures(&history),
+        figures: [felt::figures(&history), visibility::figures(&history)].concat(),
         timeline: curves::timeline(&history),
         samples: curves::samples(&history),
         lanes: lanes::lanes(&history),

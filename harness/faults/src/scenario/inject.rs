@@ -118,6 +118,8 @@ pub(super) async fn begin(
             if let Some((_, distance)) = step.port() {
                 narrow(cluster, &deeds, distance)?;
             }
+            // A restore also takes back what is written during the dump.
+            begun.since = (action == Action::RestoreDatabase).then(Instant::now);
             // Undo the applied deeds if a later one fails.
             for deed in deeds {
                 match nemesis::apply(cluster, &deed).await {
@@ -182,6 +184,13 @@ fn deeds(action: Action, step: &Step, nodes: &[usize], from: &[usize]) -> (Vec<D
             vec![Deed::Kill { nodes: nodes.clone() }, Deed::Wipe { nodes: nodes.clone() }],
             vec![Deed::Start { nodes }],
         ),
+        Action::NewAddress => (
+            vec![Deed::Kill { nodes: nodes.clone() }, Deed::ChangeAddress { nodes: nodes.clone() }],
+            vec![Deed::Start { nodes }],
+        ),
+        Action::CutHost => (vec![Deed::SecondHost { is_cut: true }], vec![Deed::SecondHost { is_cut: false }]),
+        Action::PauseDatabase => (vec![Deed::PauseDatabase], vec![Deed::ResumeDatabase]),
+        Action::RestoreDatabase => (vec![Deed::DumpDatabase], vec![Deed::RestoreDatabase]),
         Action::Pause => (vec![Deed::Pause { nodes: nodes.clone() }], vec![Deed::Resume { nodes }]),
         Action::Partition => {
             let (ours, theirs) = (endpoints(&nodes), endpoints(from));
@@ -280,6 +289,10 @@ fn words(cluster: &Cluster, action: Action, step: &Step, nodes: &[usize], from: 
         Action::Kill => format!("{one} {are} killed (SIGKILL)"),
         Action::Stop => format!("{one} {are} stopped (SIGTERM)"),
         Action::Empty => format!("{one} {are} replaced by an empty one"),
+        Action::NewAddress => format!("{one} {are} killed, to return at another address"),
+        Action::CutHost => "the host of a quarter of the clients loses its network".to_owned(),
+        Action::PauseDatabase => "the database server is paused (SIGSTOP)".to_owned(),
+        Action::RestoreDatabase => "the database is dumped, to be restored under the running nodes".to_owned(),
         Action::Pause => format!("{one} {are} paused (SIGSTOP)"),
         Action::Partition if let Some((port, _)) = step.port() => match step.direction.unwrap_or_default() {
             Direction::Both => format!("{one} and {other} do not reach each other's {port} port"),

@@ -15,14 +15,14 @@ use tandem_results::stats::derived_seed;
 use tandem_targets::access::AccessOptions;
 use tandem_targets::network::Fabric;
 use tandem_targets::spec::Kind;
-use tandem_targets::{Cluster, LaunchOptions, Node, Progress, TargetSpec, obtain};
+use tandem_targets::{Cluster, LaunchOptions, Node, NodeKind, Progress, TargetSpec, obtain};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::choose::chosen;
 use super::costs::Meter;
-use super::file::{Scenario, Shape};
+use super::file::{Action, Scenario, Shape};
 use super::inject;
 use super::leader;
 use super::official_subscribers::OfficialSubscribers;
@@ -31,8 +31,8 @@ use super::timeline::Timeline;
 use super::verdict::JudgedRun;
 use crate::check::Figure;
 use crate::workload::{
-    Configs, Load, Locks, Observer, Population, Probe, RegisterPlan, Registers, Server, Settings, Stay, Subscribers,
-    all_show,
+    Configs, Load, Locks, Observer, Population, Probe, RegisterPlan, Registers, SecondHost, Server, Settings, Stay,
+    Subscribers, all_show,
 };
 
 /// How long to wait for a leader of the persistent group.
@@ -78,6 +78,8 @@ pub fn unsuitable(cluster: &Cluster, scenario: &Scenario, access: &AccessOptions
         "fewer than two of its nodes serve clients that speak gRPC"
     } else if scenario.hold.has_settings() && shape != Shape::Tandem && !cluster.is_nacos_2() {
         "only Tandem and Nacos from 2.0 on keep an operator's changes apart from the registration"
+    } else if scenario.needs_database() && cluster.nodes.iter().any(|node| node.kind == NodeKind::Rnacos) {
+        "r-nacos uses no database"
     } else if scenario.hold.has_locks() && cluster.lacks_locks() {
         "only Tandem and Nacos from 3.0 on have locks, and no cluster that came from Nacos 2.x"
     } else {
@@ -156,6 +158,9 @@ pub async fn run(
         random,
     );
     timeline.rehearsal = rehearsal;
+    if let Some(host) = &clients.load.second_host {
+        timeline.host_is_cut = host.is_cut.clone();
+    }
     let witness = timeline.witness.clone();
     witness.start(&mut tasks, &over);
     let phases = Phases { scenario, shape, clients: &clients, working, context: &context };
@@ -265,6 +270,9 @@ impl Clients {
             grpc_at = lists.first().and_then(|list| list.iter().position(|it| first.contains(&it.0)));
             ensure!(grpc_at.is_some(), "{selector} does not serve clients that speak gRPC");
         }
+        let fabric = cluster.fabric().filter(|_| scenario.does(Action::CutHost));
+        let second_host =
+            fabric.map(|fabric| SecondHost { address: fabric.second_host().into(), is_cut: CancellationToken::new() });
         let load = Arc::new(Load {
             lists: lists.clone(),
             context: all.first().map_or_else(String::new, |it| it.1.context().to_owned()),
@@ -277,6 +285,7 @@ impl Clients {
             has_http_clients: context.options.access.has_http_clients,
             subscribes: spec.subscribers > 0 || grpc_at.is_some(),
             grpc_at,
+            second_host,
             stay: Stay { lifetime: spec.lifetime.get(), dies: spec.dies, hangs: spec.silent },
             seed: context.seed,
             calm: AtomicBool::new(false),
@@ -460,6 +469,9 @@ impl Phases<'_> {
         }
         if let Some(configs) = &self.clients.configs {
             configs.read_all().await;
+            if self.scenario.does(Action::RestoreDatabase) {
+                configs.record_rows(timeline.cluster().rows().await?);
+            }
         }
         if let Some(rehearsal) = &timeline.rehearsal {
             self.context.stop.run_until_cancelled(rehearsal.end()).await.context("the run was interrupted")?;

@@ -12,6 +12,7 @@ use tandem_results::history::{Event, Fault, Recorder, Us};
 use tandem_targets::nemesis::{Action as Deed, Applied};
 use tandem_targets::{Cluster, HangWatch};
 use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
 
 use super::choose::chosen;
 use super::file::{Action, READY_WITHIN, Selector, Step};
@@ -71,6 +72,8 @@ pub(super) struct Timeline<'a> {
     /// What goes with each replacement of a node.
     pub(super) rehearsal: Option<Arc<Rehearsal>>,
     pub(super) witness: Arc<Witness>,
+    /// Tells the clients of the second host that it has lost its network.
+    pub(super) host_is_cut: CancellationToken,
 }
 
 impl<'a> Timeline<'a> {
@@ -95,6 +98,7 @@ impl<'a> Timeline<'a> {
             faults: 0,
             rehearsal: None,
             witness,
+            host_is_cut: CancellationToken::new(),
         }
     }
 
@@ -187,6 +191,9 @@ impl<'a> Timeline<'a> {
             }
             _ => inject::begin(self.cluster, action, step, &nodes, &from).await?,
         };
+        if action == Action::CutHost {
+            self.host_is_cut.cancel();
+        }
         let sides = match Step::is_about_links(action) {
             true => Sides::of_links(nodes, from, self.cluster.nodes.len()),
             false => Sides { harmed: nodes, majority: Vec::new() },

@@ -21,6 +21,7 @@ use rand::rngs::StdRng;
 use tandem_client::{Call, ClientError, NacosClient, Reply};
 use tandem_results::history::{ConfigRead, Event, Outcome, Publish, Recorder};
 use tandem_results::stats::derived_seed;
+use tandem_targets::nemesis::Rows;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -98,6 +99,14 @@ impl Configs {
             }
         };
         join_all(self.servers.iter().map(at)).await;
+    }
+
+    /// Records what a database has of every configuration.
+    pub(crate) fn record_rows(&self, mut rows: Rows) {
+        for config in 0..self.count.load(Ordering::Relaxed) {
+            let content = rows.remove(&self.data_id(config));
+            self.recorder.add(Event::Row { at: self.recorder.now(), config, content });
+        }
     }
 
     /// Removes the configurations, as far as the first node does so in time.

@@ -29,6 +29,8 @@ pub(super) struct Connected {
     began: Instant,
     /// The registration and subscription; `None` while a server serves the client.
     operation: Mutex<Option<Operation>>,
+    /// The healthy instances in its last list.
+    held: Mutex<Option<Vec<u32>>>,
 }
 
 /// An operation under way.
@@ -49,7 +51,7 @@ impl Operation {
 impl Connected {
     /// Creates the client of an instance, which is due to register at `began`.
     pub(super) fn new(load: Arc<Load>, index: u32, servers: Arc<[Server]>, began: Instant) -> Self {
-        Self { load, index, servers, began, operation: Mutex::default() }
+        Self { load, index, servers, began, operation: Mutex::default(), held: Mutex::default() }
     }
 
     /// Runs the client until it leaves, or the load is over. It connects to the server at this position of its list.
@@ -67,7 +69,11 @@ impl Connected {
             connecting: None,
         };
         *self.operation.lock() = Some(Operation::since(self.began));
-        self.load.over.run_until_cancelled(self.live_as(&application)).await;
+        tokio::select! {
+            () = self.live_as(&application) => {}
+            () = self.end_with_host() => {}
+            () = self.load.over.cancelled() => {}
+        }
         if let Some(operation) = self.operation.lock().take() {
             // The history must show a client that nobody served until the end. Its wait is no lag of the generator.
             self.record(
@@ -91,6 +97,30 @@ impl Connected {
         self.load.recorder.add(Event::Op(Op { last: dies, ..op }));
         if dies && self.load.stay.hangs {
             std::future::pending::<()>().await;
+        }
+    }
+
+    /// Returns when the host of the client has lost its network, so that no node learns of its end.
+    async fn end_with_host(&self) {
+        let Some(host) = self.load.second_host_of(self.index) else { return std::future::pending().await };
+        host.is_cut.cancelled().await;
+        self.load.live.lock().remove(&self.index);
+        let op = self.op(OpKind::Beat, &Operation::since(Instant::now()), Ended::Failed);
+        self.load.recorder.add(Event::Op(Op { last: true, ..op }));
+    }
+
+    /// The list in a message. Every change is pushed to all clients of its service, so only the first of them record lists: as many
+    /// as there are servers.
+    fn list_to_record(&self, json: &[u8]) -> Option<PushedList> {
+        let column = self.index / self.load.population.services().max(1);
+        ((column as usize) < self.servers.len()).then(|| PushedList::in_message(json))?
+    }
+
+    fn hold(&self, mut list: PushedList) {
+        list.hosts.retain(|host| host.healthy);
+        let healthy = self.load.population.read_hosts(&list.hosts);
+        if self.held.lock().replace(healthy.clone()).as_ref() != Some(&healthy) {
+            self.load.recorder.add(Event::Held { at: self.load.recorder.now(), subscriber: self.index, healthy });
         }
     }
 
@@ -135,6 +165,11 @@ impl Connected {
 
 impl Witness for Connected {
     fn attempted(&self, attempt: Attempt<'_>) {
+        if let (Request::Subscribe(_), Ok(reply)) = (attempt.request, &attempt.answer)
+            && let Some(list) = self.list_to_record(&reply.body)
+        {
+            self.hold(list);
+        }
         let mut operation = self.operation.lock();
         let Some(operation) = operation.as_mut() else {
             if attempt.answer.is_ok() {
@@ -153,22 +188,18 @@ impl Witness for Connected {
         }
     }
 
-    /// Every change is pushed to all clients of its service, so only the first of them record it: as many as there are servers.
     fn pushed(&self, server: usize, message: &Message) {
         let Load { population, recorder, .. } = &*self.load;
-        let services = population.services().max(1);
-        if (self.index / services) as usize >= self.servers.len() {
-            return;
-        }
-        let Some(list) = PushedList::in_message(&message.json) else { return };
+        let Some(list) = self.list_to_record(&message.json) else { return };
         recorder.add(Event::Push(Push {
             at: recorder.now(),
             node: Some(self.node(server)),
             subscriber: self.index,
-            service: self.index % services,
+            service: self.index % population.services().max(1),
             last_ref_time: list.last_ref_time,
             present: population.read_hosts(&list.hosts),
         }));
+        self.hold(list);
     }
 
     fn lost(&self, _server: usize) {

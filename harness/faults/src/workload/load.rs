@@ -7,6 +7,7 @@
 //! the client does not retry it before the next heartbeat, like the official client.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -62,6 +63,8 @@ pub(crate) struct Load {
     pub(crate) subscribes: bool,
     /// Position in the lists of the server that all gRPC clients connect to first. By default, they spread evenly.
     pub(crate) grpc_at: Option<usize>,
+    /// The host of the last quarter of the instances that stay, if that has its own network.
+    pub(crate) second_host: Option<SecondHost>,
     pub(crate) seed: u64,
     /// Once this is set, no client starts or stops.
     pub(crate) calm: AtomicBool,
@@ -69,6 +72,13 @@ pub(crate) struct Load {
     pub(crate) over: CancellationToken,
     /// Instances that were acknowledged and still have a client.
     pub(crate) live: Mutex<BTreeSet<u32>>,
+}
+
+/// A host whose gRPC clients end when it has lost its network.
+#[derive(Debug)]
+pub(crate) struct SecondHost {
+    pub(crate) address: IpAddr,
+    pub(crate) is_cut: CancellationToken,
 }
 
 /// How long temporary clients stay, and how they end.
@@ -120,7 +130,14 @@ impl Load {
     fn servers_of(&self, index: u32) -> Arc<[Server]> {
         let column = (index / self.population.services().max(1)) as usize;
         let list = column.checked_rem(self.lists.len()).and_then(|at| self.lists.get(at));
-        list.cloned().unwrap_or_else(|| Arc::new([]))
+        let list = list.cloned().unwrap_or_else(|| Arc::new([]));
+        let Some(host) = self.second_host_of(index) else { return list };
+        list.iter().map(|(node, client)| (*node, Arc::new(client.coming_from(host.address)))).collect()
+    }
+
+    /// The second host, if the client of an instance runs there.
+    pub(super) fn second_host_of(&self, index: u32) -> Option<&SecondHost> {
+        self.second_host.as_ref().filter(|_| (self.residents * 3 / 4..self.residents).contains(&index))
     }
 
     /// When the client of an instance stops, if ever, and whether it is then killed instead of deregistering.

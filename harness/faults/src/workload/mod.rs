@@ -21,7 +21,7 @@ mod settings;
 mod subscribers;
 
 pub(crate) use configs::Configs;
-pub(crate) use load::{Load, Stay};
+pub(crate) use load::{Load, SecondHost, Stay};
 pub(crate) use locks::Locks;
 use observer::Shown;
 

@@ -109,12 +109,31 @@ pub enum Event {
     Look(Look),
     /// A push that a subscriber received.
     Push(Push),
+    /// A gRPC subscriber has got another list, by a push or by subscribing. No check reads it.
+    Held {
+        /// Time of arrival.
+        at: Us,
+        /// Number of the subscriber. It subscribes to the service of the instance with this number.
+        subscriber: u32,
+        /// Numbers of the healthy instances, as in [`Look::present`].
+        #[serde(with = "spans")]
+        healthy: Vec<u32>,
+    },
     /// An operation on persistent data at a node.
     Persistent(Persistent),
     /// A publish of a configuration at a node.
     Publish(Publish),
     /// An answered read of a configuration at a node.
     ConfigRead(ConfigRead),
+    /// What a database that was restored has of a configuration at the end.
+    Row {
+        /// Time of the read.
+        at: Us,
+        /// Number of the configuration.
+        config: u32,
+        /// The content; absent without a row.
+        content: Option<String>,
+    },
     /// A change that a probe made at one node, and the time when another node showed it.
     Change(Change),
     /// A node's view of its cluster has changed. No check reads it.

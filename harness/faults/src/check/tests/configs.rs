@@ -146,3 +146,22 @@ fn a_publish_that_is_invalid_on_purpose_is_no_failed_request() {
     let failed = |outcome| judged(&tale(outcome, &[])).samples.iter().map(|it| it.requests - it.answered).sum::<u64>();
     assert_eq!([failed(Outcome::Ok), failed(Outcome::Failed)], [0, 1]);
 }
+
+#[test]
+fn after_a_restore_nodes_serve_what_the_database_has() {
+    let restored = |served: Option<&str>, rows: &[(u32, Option<&str>)]| {
+        let mut tale = Tale { fault: "restore-database", ..tale(Outcome::Ok, &[served; 3]) };
+        let row = |&(config, content): &(u32, Option<&str>)| Event::Row {
+            at: 76 * S,
+            config,
+            content: content.map(str::to_owned),
+        };
+        tale.others.extend(rows.iter().map(row));
+        tale
+    };
+    let rows = [(0, THERE), (1, None), (REFUSED, None)];
+    assert_eq!(judged(&restored(None, &rows)).verdict, Verdict::Pass);
+    let words = "configuration 1: the restored database has nothing; node 0 (tandem) reads \"a=1\"";
+    fails(&restored(THERE, &rows), &[Check::NoLostConfig], words);
+    assert_eq!(judged(&restored(None, &[])).verdict, Verdict::Unknown);
+}

@@ -10,6 +10,7 @@ use crate::scenario::{JudgedRun, Shape, compare_runs};
 mod configs;
 mod coverage;
 mod excuses;
+mod felt;
 mod locks;
 mod order;
 mod registers;

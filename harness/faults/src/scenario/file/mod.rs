@@ -79,11 +79,13 @@ pub struct Needs {
     pub alone: bool,
     /// Whether all clients must speak gRPC.
     pub grpc: bool,
+    /// Whether nodes that the harness starts demand logins.
+    pub logins: bool,
 }
 
 impl Default for Needs {
     fn default() -> Self {
-        Self { nodes: 3, alone: false, grpc: false }
+        Self { nodes: 3, alone: false, grpc: false, logins: false }
     }
 }
 
@@ -204,8 +206,9 @@ impl Scenario {
         }
         // Refuse checks for events that the load never causes: their verdict would always be unknown.
         let load = &self.load;
+        let has_deaths = load.rate > 0 && load.dies > 0 || self.does(Action::CutHost);
         for (check, is_there, what) in [
-            (Check::NoZombie, load.rate > 0 && load.dies > 0, "clients that die: [load] dies = …"),
+            (Check::NoZombie, has_deaths, "clients that die: [load] dies = …"),
             (Check::NoResurrection, load.rate > 0 && load.dies != 1, "clients that leave: [load] rate = …"),
             (Check::SyncLatency, !load.probe.is_empty(), "a probe: [load] probe = [0, 1]"),
             (Check::NoLostConfig, load.publishes > 0, "configurations: [load] publishes = …"),
@@ -222,6 +225,15 @@ impl Scenario {
         ensure!(
             !load.official_subscribers || self.hold.has_lists(),
             "`official-subscribers` needs the check \"no-stale-list\""
+        );
+        let cuts = self.steps.iter().filter(|step| step.action == Action::CutHost);
+        ensure!(
+            cuts.map(|step| step.times.unwrap_or(1)).sum::<u32>() <= 1,
+            "the clients' host can be cut off only once"
+        );
+        ensure!(
+            load.publishes > 0 || !self.does(Action::RestoreDatabase),
+            "a restore of the database needs configurations to take back: [load] publishes = …"
         );
         let mut shapes = BTreeSet::new();
         for it in &self.not_for {
@@ -241,9 +253,7 @@ impl Scenario {
             }
             match step.action {
                 Action::Heal => down = None,
-                Action::Kill | Action::Stop | Action::Empty | Action::Pause if step.lasts.is_none() => {
-                    down = Some(number)
-                }
+                action if action.keeps_nodes_down() && step.lasts.is_none() => down = Some(number),
                 _ => {}
             }
         }
@@ -265,17 +275,27 @@ impl Scenario {
 
     /// Whether all clients must speak gRPC.
     pub(crate) fn needs_grpc(&self) -> bool {
-        self.needs.grpc || self.hold.has_lists()
+        self.needs.grpc || self.hold.has_lists() || self.does(Action::CutHost)
+    }
+
+    /// Whether a step is a fault of the database.
+    pub fn needs_database(&self) -> bool {
+        self.steps.iter().any(|step| step.action.is_about_database())
+    }
+
+    /// Whether a step has this action.
+    pub fn does(&self, action: Action) -> bool {
+        self.steps.iter().any(|step| step.action == action)
     }
 
     /// Whether a step upgrades nodes.
     pub(crate) fn upgrades(&self) -> bool {
-        self.steps.iter().any(|it| it.action == Action::Upgrade)
+        self.does(Action::Upgrade)
     }
 
     /// Whether a step replaces nodes by other servers.
     pub fn replaces(&self) -> bool {
-        self.steps.iter().any(|it| it.action == Action::Become)
+        self.does(Action::Become)
     }
 
     /// Whether a step replaces nodes by Tandem nodes.
@@ -303,7 +323,7 @@ impl Scenario {
 
     /// Whether the duration of the scenario is adjustable.
     pub fn is_elastic(&self) -> bool {
-        self.steps.iter().any(|it| it.action == Action::Random)
+        self.does(Action::Random)
     }
 
     /// Sets the duration of the random phase.

@@ -38,6 +38,14 @@ pub enum Action {
     Clock,
     /// A node is killed and restarted without its data.
     Empty,
+    /// A node is killed, and restarted with its data at another address.
+    NewAddress,
+    /// The host of a quarter of the permanent clients loses its network. These clients never return.
+    CutHost,
+    /// The database server gets SIGSTOP, and SIGCONT at the end.
+    PauseDatabase,
+    /// The database is dumped, and restored from that dump at the end.
+    RestoreDatabase,
     /// The other nodes remove a node from their member lists.
     RemoveMember,
     /// The member lists of the nodes are rewritten; only a comment changes.
@@ -56,6 +64,23 @@ pub enum Action {
     WaitReady,
     /// Random actions from `of`, chosen by the seed.
     Random,
+}
+
+impl Action {
+    /// Whether the action is a fault of the database.
+    pub(super) fn is_about_database(self) -> bool {
+        matches!(self, Self::PauseDatabase | Self::RestoreDatabase)
+    }
+
+    /// Whether a step with this action can name nodes.
+    fn takes_nodes(self) -> bool {
+        !self.is_about_database() && !matches!(self, Self::Heal | Self::WaitReady | Self::Random | Self::CutHost)
+    }
+
+    /// Whether the nodes do not respond until the fault ends.
+    pub(super) fn keeps_nodes_down(self) -> bool {
+        matches!(self, Self::Kill | Self::Stop | Self::Empty | Self::NewAddress | Self::Pause)
+    }
 }
 
 impl fmt::Display for Action {
@@ -188,7 +213,7 @@ impl Step {
         use Action as A;
         ensure!(self.at.is_none() || self.after.is_none(), "is due `at` a time or `after` the step before, not both");
         ensure!(self.times != Some(0), "`times` is at least 1");
-        let needs_nodes = !matches!(self.action, A::Heal | A::WaitReady | A::Random | A::TransferLeader);
+        let needs_nodes = self.action.takes_nodes() && self.action != A::TransferLeader;
         ensure!(!needs_nodes || !self.nodes.is_empty(), "names no `nodes`");
         ensure!(!self.nodes.contains(&Selector::Others), "\"others\" stands in `from` alone");
         for selector in self.nodes.iter().chain(&self.from) {
@@ -220,13 +245,13 @@ impl Step {
         use Action as A;
         let action = self.action;
         let fields = [
-            ("nodes", !self.nodes.is_empty(), !matches!(action, A::Heal | A::WaitReady | A::Random), false),
+            ("nodes", !self.nodes.is_empty(), action.takes_nodes(), false),
             ("from", !self.from.is_empty(), Self::is_about_links(action), false),
             ("for", self.lasts.is_some(), Self::lasts_by_nature(action), action == A::Random),
             (
                 "one-by-one",
                 self.one_by_one,
-                matches!(action, A::Kill | A::Stop | A::Empty | A::Become | A::Upgrade | A::Pause | A::RemoveMember),
+                action.keeps_nodes_down() || matches!(action, A::Become | A::Upgrade | A::RemoveMember),
                 false,
             ),
             ("within", self.within.is_some(), action == A::WaitReady || self.one_by_one, false),
@@ -254,7 +279,7 @@ impl Step {
                 bail!("{action} needs `{name}`");
             }
         }
-        if self.one_by_one && matches!(action, A::Kill | A::Stop | A::Empty | A::Pause | A::RemoveMember) {
+        if self.one_by_one && (action.keeps_nodes_down() || action == A::RemoveMember) {
             ensure!(self.lasts.is_some(), "one after the other, each needs an end: `for`");
         }
         Ok(())
