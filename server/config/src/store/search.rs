@@ -300,7 +300,7 @@ impl Store {
         let statement = sql(format!(
             "SELECT {columns}, {data_key} AS data_key, TO_MILLIS(gmt_modified) AS modified FROM config_info WHERE {KEY}"
         ));
-        let rows = self.database.look_up(of_key(statement, key)).await?;
+        let rows = self.database.query(of_key(statement, key)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
         let tags = self.database.look_up(sql(text_of_tags).bind(row.integer("id")?)).await?;
         let tags = tags.iter().map(|row| text(row, "tag_name")).collect::<Result<Vec<_>, _>>()?;
