@@ -129,7 +129,7 @@ impl Aim {
 /// A response without its times, and an archive as the text of its entries.
 fn plain((status, body): (u16, Vec<u8>)) -> (u16, String) {
     static TIMES: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"(?-u)\d{4}-\d\d-\d\d[T ][\d:.+]+|\d{10,}|\b[0-9a-f]{32}\b").unwrap());
+        LazyLock::new(|| Regex::new(r"(?-u)\b[0-9a-f]{32}\b|\d{4}-\d\d-\d\d[T ][\d:.+]+|\d{10,}").unwrap());
     let mut text = String::new();
     match body.starts_with(b"PK").then(|| zip::ZipArchive::new(Cursor::new(&body)).unwrap()) {
         Some(mut zip) => (0..zip.len()).for_each(|at| _ = zip.by_index(at).unwrap().read_to_string(&mut text)),
