@@ -21,7 +21,7 @@ pub fn brief(results: &Results, out: &Path) -> String {
     let groups = figures::groups(results);
     let mut blocks = vec![Block::heading(&headlines::title(results))];
     blocks.extend(medians_of(&groups, &figures::target_names(results)).block());
-    blocks.extend(sections::faults::table(results).block());
+    blocks.extend(sections::faults::tables(results));
     match &results.conformance {
         Some(conformance) => blocks.extend(sums(conformance)),
         None => blocks.push(Block::text("Compatibility: not measured")),
@@ -71,7 +71,7 @@ pub fn summary(results: &Results) -> String {
     for row in results.measurements.iter().filter(|row| row.experiment == capacity::NAME) {
         blocks.extend(row.notes.iter().map(|note| Block::text(&format!("{}: {note}", row.target))));
     }
-    blocks.extend(sections::faults::table(results).block());
+    blocks.extend(sections::faults::tables(results));
     blocks.extend(results.conformance.iter().flat_map(sums));
     text(&blocks)
 }

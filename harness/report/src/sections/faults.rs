@@ -90,7 +90,7 @@ pub(crate) fn link(fault: &Fault) -> String {
 }
 
 pub(super) fn section(results: &Results) -> Section {
-    let mut blocks = Vec::from_iter(table(results).block());
+    let mut blocks = Vec::from_iter(tables(results));
     let scenarios: IndexSet<&str> = results.faults.iter().map(|fault| fault.scenario.as_str()).collect();
     for scenario in scenarios {
         blocks.extend(unseen_bugs(&results.faults, scenario).map(|says| Block::note(&format!("{scenario}: {says}."))));
@@ -103,56 +103,57 @@ pub(super) fn section(results: &Results) -> Section {
 }
 
 /// A figure of a run in a table: the title of its column, and its text if the run has measured it.
-type Column = (&'static str, fn(&Fault) -> Option<String>);
+pub(crate) type Column = (&'static str, fn(&Fault) -> Option<String>);
 
-const COLUMNS: [Column; 9] = [
-    ("Failed at the first node", |fault| {
-        let Felt { unanswered, requests, .. } = Felt::of(fault);
-        Some(format!("{} of {}", format::count(unanswered), format::count(requests)))
-    }),
-    ("Publishes paused", |fault| longest(fault, FaultFigure::PUBLISH_PAUSE)),
-    ("Dead instance kept", |fault| longest(fault, FaultFigure::KEPT_DEAD)),
-    ("Live instance lacking", |fault| longest(fault, FaultFigure::LACKED_LIVE)),
-    ("Missing at most", |fault| Some(format::count(Felt::of(fault).missing))),
-    ("Lost", |fault| Some(format::count(fault.lost_acked))),
-    ("Of these, configurations", |fault| {
-        fault.checks.iter().find(|check| check.check == "no-lost-config").map(|check| format::count(check.count))
-    }),
-    ("Resurrected", |fault| Some(format::count(fault.resurrected))),
-    ("All agree after", |fault| {
-        let never = fault.unrecovered_ms.map(|ms| format!("more than {}", format::value(ms, "ms")));
-        fault.recovery_ms.map(precision::polled).or(never)
-    }),
-];
+const FAILED: Column = ("Failed at the first node", |fault| {
+    let Felt { unanswered, requests, .. } = Felt::of(fault);
+    Some(format!("{} of {}", format::count(unanswered), format::count(requests)))
+});
+const MISSING: Column = ("Missing at most", |fault| Some(format::count(Felt::of(fault).missing)));
+const LOST: Column = ("Lost", |fault| Some(format::count(fault.lost_acked)));
+const RESURRECTED: Column = ("Resurrected", |fault| Some(format::count(fault.resurrected)));
+const AGREED: Column = ("All agree after", |fault| {
+    let never = fault.unrecovered_ms.map(|ms| format!("more than {}", format::value(ms, "ms")));
+    fault.recovery_ms.map(precision::polled).or(never)
+});
+pub(crate) const PAUSED: Column = ("Publishes paused", |fault| longest(fault, FaultFigure::PUBLISH_PAUSE));
+pub(crate) const KEPT: Column = ("Dead instance kept", |fault| longest(fault, FaultFigure::KEPT_DEAD));
+pub(crate) const LACKED: Column = ("Live instance lacking", |fault| longest(fault, FaultFigure::LACKED_LIVE));
+const STALE: Column = ("Stale configurations", |fault| {
+    fault.checks.iter().find(|check| check.check == "no-lost-config").map(|check| format::count(check.count))
+});
 
-/// The largest value of a time that the run has measured, in ms.
-pub(crate) fn longest_ms(fault: &Fault, what: &str) -> Option<f64> {
-    fault.figures.iter().find(|figure| figure.what == what).map(|figure| figure.max)
-}
+/// The columns by which products are compared.
+pub(crate) const FELT: [Column; 6] = [FAILED, PAUSED, KEPT, LACKED, STALE, AGREED];
 
 fn longest(fault: &Fault, what: &str) -> Option<String> {
-    longest_ms(fault, what).map(|ms| format::value(ms, "ms"))
+    fault.figures.iter().find(|figure| figure.what == what).map(|figure| format::value(figure.max, "ms"))
 }
 
-/// A row for each scenario at each target.
-pub(crate) fn table(results: &Results) -> Table {
-    let row = |fault: &Fault| {
-        let scenario = Cell::new(&fault.scenario).link(link(fault));
-        vec![scenario, target_cell(results, &fault.target), Cell::verdict(fault.outcome)]
-    };
-    with_figures(&["Scenario", "Target", "Verdict"], results.faults.iter().map(|fault| (row(fault), fault)).collect())
+/// The verdicts, and what subscribers and publishers felt. Both tables have a row for each scenario at each target.
+pub(crate) fn tables(results: &Results) -> impl Iterator<Item = Block> {
+    let names = |fault: &Fault| vec![Cell::new(&fault.scenario).link(link(fault)), target_cell(results, &fault.target)];
+    let with_verdict = |fault: &Fault| [names(fault), vec![Cell::verdict(fault.outcome)]].concat();
+    let faults = Vec::from_iter(&results.faults);
+    let counts = [FAILED, MISSING, LOST, RESURRECTED, AGREED];
+    let verdicts = table(&faults, &["Scenario", "Target", "Verdict"], with_verdict, &counts);
+    verdicts.into_iter().chain(table(&faults, &["Scenario", "Target"], names, &[PAUSED, KEPT, LACKED, STALE]))
 }
 
-/// A table whose rows go on with the figures of their runs. A column that no run has measured is left out.
-pub(crate) fn with_figures(titles: &[&str], rows: Vec<(Vec<Cell>, &Fault)>) -> Table {
-    let is_measured = |(_, text): &Column| rows.iter().any(|(_, fault)| text(fault).is_some());
-    let columns = Vec::from_iter(COLUMNS.into_iter().filter(is_measured));
+/// A row for each run: its `texts` under these titles, and its figures. Only columns that a run has measured are there.
+pub(crate) fn table(
+    faults: &[&Fault],
+    titles: &[&str],
+    texts: impl Fn(&Fault) -> Vec<Cell>,
+    columns: &[Column],
+) -> Option<Block> {
+    let columns = Vec::from_iter(columns.iter().filter(|(_, text)| faults.iter().any(|fault| text(fault).is_some())));
     let mut table = Table::new(titles, &Vec::from_iter(columns.iter().map(|(title, _)| *title)));
-    for (mut row, fault) in rows {
-        row.extend(columns.iter().map(|(_, text)| Cell::new(text(fault).as_deref().unwrap_or(format::NONE))));
-        table.rows.push(row);
+    for fault in faults {
+        let figures = columns.iter().map(|(_, text)| Cell::new(text(fault).as_deref().unwrap_or(format::NONE)));
+        table.rows.push(texts(fault).into_iter().chain(figures).collect());
     }
-    table
+    table.block().filter(|_| !columns.is_empty())
 }
 
 fn panel(fault: &Fault) -> Section {

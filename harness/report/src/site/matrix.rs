@@ -15,8 +15,8 @@ use crate::sections::faults;
 
 const FIGURES: &str = "Times count from the first fault on, and each is the longest of its run. Publishes are paused while a node \
     without a fault acknowledges none; where all nodes have one, while no node does. An instance is dead once its client has \
-    deregistered it or has ended, and lists are those of gRPC subscribers. Lost is what a node lacks or serves in an old form after it \
-    was acknowledged. A failed request counts although official clients then try the next node.";
+    deregistered it or has ended, and lists are those of gRPC subscribers. A configuration is stale if a node lacks it, or serves an old \
+    content, after its publish was acknowledged. A failed request counts although official clients then try the next node.";
 
 /// A scenario at a target in one run.
 #[derive(Clone, Copy)]
@@ -139,13 +139,15 @@ impl<'a> Matrix<'a> {
     }
 
     fn figures(&self, scenario: &'a str) -> Section {
-        let played = Vec::from_iter(self.targets.iter().filter_map(|target| self.newest(scenario, target)));
-        let row = |played: &Played<'a>| {
-            let target = Cell::new(&played.fault.target).link(played.link());
-            (vec![target, Cell::verdict(played.fault.outcome)], played.fault)
+        let newest = self.targets.iter().filter_map(|target| self.newest(scenario, target));
+        let (runs, links): (Vec<_>, IndexMap<_, _>) =
+            newest.map(|played| (played.fault, (&played.fault.target, played.link()))).unzip();
+        let texts = |fault: &Fault| {
+            let link = links.get(&fault.target).cloned().unwrap_or_default();
+            vec![Cell::new(&fault.target).link(link), Cell::verdict(fault.outcome)]
         };
-        let table = faults::with_figures(&["Target", "Verdict"], played.iter().map(row).collect());
-        Section::new(&anchor("figures", scenario), scenario, Vec::from_iter(table.block()))
+        let table = faults::table(&runs, &["Target", "Newest run"], texts, &faults::FELT);
+        Section::new(&anchor("figures", scenario), scenario, Vec::from_iter(table))
     }
 
     pub(super) fn page(&self) -> Page {
