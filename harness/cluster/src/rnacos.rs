@@ -90,6 +90,8 @@ impl Rnacos {
         if let Some(user) = seat.access.user() {
             // The password of the harness' user is its name.
             variables.push(("RNACOS_ENABLE_OPEN_API_AUTH", "true".to_owned()));
+            // That user may exist only after 10 s. The checks of readiness would use up the usual 100 logins by then.
+            variables.push(("RNACOS_API_LOGIN_ONE_MINUTE_LIMIT", i16::MAX.to_string()));
             variables
                 .extend(["RNACOS_INIT_ADMIN_USERNAME", "RNACOS_INIT_ADMIN_PASSWORD"].map(|it| (it, user.to_owned())));
         }
