@@ -460,6 +460,12 @@ impl Phases<'_> {
         while !all_show(&self.clients.load, &self.clients.observers) && began.elapsed() < limit {
             timeline.pass(Duration::from_millis(100)).await?;
         }
+        // Other products may repair configurations by a timer, as Nacos does every 30 s. Clusters with a Tandem node get no such time.
+        if let Some(configs) = self.clients.configs.as_ref().filter(|_| self.shape == Shape::Nacos) {
+            while began.elapsed() < limit && !configs.are_equal().await {
+                timeline.pass(Duration::from_secs(1)).await?;
+            }
+        }
         timeline.pass(LAST_LOOKS).await?;
         if let Some(registers) = &self.clients.registers {
             registers.read_all().await;

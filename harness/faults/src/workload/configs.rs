@@ -10,6 +10,7 @@
 //! | another 5xx, unless all nodes are Tandem nodes or the description is too long | indefinite: official nodes do not say whether they committed |
 //! | any other response, or no connection | refused |
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -99,6 +100,18 @@ impl Configs {
             }
         };
         join_all(self.servers.iter().map(at)).await;
+    }
+
+    /// Whether all nodes serve the same of every configuration. Nothing is recorded.
+    pub(crate) async fn are_equal(&self) -> bool {
+        for config in 0..self.count.load(Ordering::Relaxed) {
+            let reads = join_all(self.servers.iter().map(|server| self.read(server, config))).await;
+            let contents = BTreeSet::from_iter(reads.into_iter().map(|read| read.map(|read| read.content)));
+            if contents.len() > 1 {
+                return false;
+            }
+        }
+        true
     }
 
     /// Records what a database has of every configuration.
