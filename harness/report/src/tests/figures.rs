@@ -6,11 +6,14 @@ use std::sync::LazyLock;
 
 use tandem_results::experiments::fleet;
 use tandem_results::experiments::load::PROCESSOR_TIME_OF;
+use tandem_results::experiments::requests::{INTERFACE, REQUEST};
 use tandem_results::{Level, Results};
 
+use super::fault_figures;
 use crate::headlines::{HEADLINES, Headline, group_of, headings};
 use crate::render::Renderer;
 use crate::sections::counts;
+use crate::sections::language::Language;
 use crate::site::boards;
 use crate::{figures, format, load, objections, plot, reservations};
 
@@ -59,12 +62,27 @@ const FLEET: [(Headline, &str); 8] = [
     (("Loss of a node: CPU time", "fleet-cpu", Some((fleet::PHASE, "loss of a node"))), ""),
 ];
 
+/// The requests that applications send most.
+const GRPC_REQUESTS: [&str; 4] =
+    ["register by gRPC", "list 10 instances by gRPC", "read 2 kB by gRPC", "publish 2 kB by gRPC"];
+
+/// Large requests, and those in which Tandem is furthest behind.
+const OTHER_REQUESTS: [&str; 7] = [
+    "list 1000 instances by gRPC",
+    "a page of services among 2000 by HTTP v1",
+    "a page of services among 20000 by HTTP v1",
+    "a page of a search for configurations with contents among 20000 by HTTP v1",
+    "an operator's change of an instance by HTTP v1",
+    "publish 100 kB by HTTP v1",
+    "publish 100 kB by gRPC",
+];
+
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// The published runs, newest first.
-static RUNS: LazyLock<Vec<Results>> = LazyLock::new(|| {
+pub(super) static RUNS: LazyLock<Vec<Results>> = LazyLock::new(|| {
     let files = std::fs::read_dir(root().join("compat/reports/runs")).unwrap();
     let mut runs: Vec<_> = files.map(|it| load(&it.unwrap().path()).unwrap()).collect();
     runs.sort_by(|a, b| b.run.id.cmp(&a.run.id));
@@ -113,6 +131,21 @@ fn table(results: &Results, words: &[&str]) -> String {
     format!("{}\nRun: {}.\n", markdown_table(&head, rows), results.run.id)
 }
 
+/// The CPU time of these requests, and the ratio of the first target to the last.
+fn request_table(results: &Results, titles: &[&str]) -> String {
+    let (groups, targets) = (figures::groups(results), figures::target_names(results));
+    let (first, last) = (&targets[0], targets.last().unwrap());
+    let row = |title: &&str| {
+        let title_of = |it: &figures::Group| Some(format!("{} by {}", it.variant.get(REQUEST)?, it.variant[INTERFACE]));
+        let group = groups.iter().find(|it| title_of(it).as_deref() == Some(*title)).unwrap();
+        let ratio = group.standing(results, "p50", first, last).unwrap();
+        let ratio = format!("{:.2} ({:.2}–{:.2})", ratio.value, ratio.low, ratio.high);
+        [(*title).to_owned()].into_iter().chain(targets.iter().map(|it| group.cell(it, "p50"))).chain([ratio]).collect()
+    };
+    let head = Vec::from_iter(targets.iter().cloned().chain([format!("{first} over {last}")]));
+    format!("{}\nRun: {}.\n", markdown_table(&head, titles.iter().map(row)), results.run.id)
+}
+
 fn deployment_table() -> String {
     let results = published("fleet", "tandem");
     let groups = figures::groups(results);
@@ -153,6 +186,8 @@ fn the_page_of_figures_is_that_of_the_published_runs() {
         other_latencies(),
         table(published("calls", "3xtandem"), &["load"]),
         table(published("calls", "rnacos"), &["load"]),
+        request_table(published("requests", "rnacos"), &[&GRPC_REQUESTS[..], &OTHER_REQUESTS].concat()),
+        request_table(published("requests", "3xrnacos"), &GRPC_REQUESTS),
         table(published("fleet", "tandem"), &["fleet"]),
         table(published("fleet", "3xtandem"), &["fleet"]),
         table(overview, &["memory", "startup"]),
@@ -181,13 +216,18 @@ fn the_table_of_the_readmes_is_from_one_commit_and_one_heap_size() {
         &[
             format!("{table}\nAll figures are of commit {commit}, with {heap} MiB of heap for each Nacos node.\n"),
             deployment.clone(),
+            fault_figures::headlines(Language::English),
         ],
     );
     let words = || README.into_iter().chain(TRANSLATIONS).chain(FLEET.map(|(headline, words)| (headline.0, words)));
     let [table, deployment] = [table, deployment].map(|text| words().fold(text, |text, it| text.replace(it.0, it.1)));
     compare_parts(
         "README.zh-CN.md",
-        &[format!("{table}\n所有数据均来自提交 {commit}，每个 Nacos 节点的堆为 {heap} MiB。\n"), deployment],
+        &[
+            format!("{table}\n所有数据均来自提交 {commit}，每个 Nacos 节点的堆为 {heap} MiB。\n"),
+            deployment,
+            fault_figures::headlines(Language::Chinese),
+        ],
     );
 }
 
@@ -225,7 +265,7 @@ fn the_compatibility_report_is_that_of_the_published_runs() {
 }
 
 /// Compares what stands between each pair of [`MARKS`].
-fn compare_parts(page: &str, parts: &[String]) {
+pub(super) fn compare_parts(page: &str, parts: &[String]) {
     let text = std::fs::read_to_string(root().join(page)).unwrap();
     let prose: Vec<&str> = text.split(MARKS[0]).map(|it| it.rsplit(MARKS[1]).next().unwrap()).collect();
     assert_eq!(prose.len(), parts.len() + 1, "{page} has another number of marks");
@@ -245,7 +285,8 @@ fn compare_or_write(file: &str, text: &str) {
 
 #[test]
 fn every_published_run_is_cited_and_comes_from_a_clean_commit_on_an_idle_machine() {
-    let page = std::fs::read_to_string(root().join("docs/performance.md")).unwrap().replace(&commands(), "");
+    let read = |page| std::fs::read_to_string(root().join(page)).unwrap();
+    let page = ["docs/performance.md", fault_figures::PAGE].map(read).concat().replace(&commands(), "");
     for results in RUNS.iter() {
         assert!(page.contains(&results.run.id), "{} is not cited", results.run.id);
         assert_eq!(objections(results), [""; 0], "{}", results.run.id);

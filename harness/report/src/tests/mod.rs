@@ -4,6 +4,7 @@ mod baseline;
 mod brief;
 mod browser;
 mod decision;
+mod fault_figures;
 mod figures;
 pub mod fixture;
 mod matrix;

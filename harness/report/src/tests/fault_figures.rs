@@ -1,0 +1,68 @@
+//! The figures on faults in the documentation are those of the published runs.
+
+use tandem_results::Outcome;
+
+use super::figures::{RUNS, compare_parts};
+use crate::format;
+use crate::sections::faults::{Column, KEPT, LACKED, PAUSED};
+use crate::sections::language::Language;
+use crate::site::matrix::Matrix;
+
+pub(super) const PAGE: &str = "docs/under-faults.md";
+
+/// The columns, with their headings.
+const TARGETS: [(&str, &str); 3] =
+    [("3xtandem", "Tandem"), ("3xrnacos", "r-nacos"), ("3xnacos@2.3.2/database", "Nacos 2.3.2")];
+
+fn table<'a>(corner: &str, rows: impl IntoIterator<Item = (&'a str, [String; 3])>) -> String {
+    let rows = rows.into_iter().map(|(label, cells)| format!("| {label} | {} |\n", cells.join(" | ")));
+    format!("| {corner} | {} |\n|---|--:|--:|--:|\n{}", TARGETS.map(|it| it.1).join(" | "), String::from_iter(rows))
+}
+
+/// These figures of a scenario at each target.
+fn figures<'a>(matrix: &Matrix<'a>, scenario: &'a str, columns: &[Column]) -> [String; 3] {
+    TARGETS.map(|(target, _)| {
+        let Some(played) = matrix.newest(scenario, target) else { return format::NONE.to_owned() };
+        Vec::from_iter(columns.iter().map(|(_, text)| text(played.fault).unwrap())).join(" / ")
+    })
+}
+
+/// The table of the READMEs.
+pub(super) fn headlines(language: Language) -> String {
+    let matrix = Matrix::of(&RUNS);
+    let passed = TARGETS.map(|(target, _)| {
+        let played = Vec::from_iter(matrix.scenarios.iter().filter(|it| matrix.newest(it, target).is_some()));
+        let passes = played.iter().filter(|it| matrix.verdict(it, target).text == "pass").count();
+        format!("{passes} / {}", played.len())
+    });
+    let rows = [
+        (language.pick("Scenarios passed", "通过的场景"), passed),
+        (
+            language.pick("Two nodes are down: publishes pause", "两个节点宕机：配置发布暂停"),
+            figures(&matrix, "majority-down", &[PAUSED]),
+        ),
+        (
+            language.pick("Rolling restart: a subscriber keeps a dead instance", "滚动重启：订阅者保留已下线的实例"),
+            figures(&matrix, "one-by-one-restart", &[KEPT]),
+        ),
+    ];
+    table("", rows)
+}
+
+#[test]
+fn the_analysis_has_the_verdicts_and_figures_of_the_published_runs() {
+    let matrix = Matrix::of(&RUNS);
+    let scenarios = || matrix.scenarios.iter().copied();
+    let verdicts = scenarios().map(|scenario| (scenario, TARGETS.map(|it| matrix.verdict(scenario, it.0).text)));
+    let times = scenarios().map(|scenario| (scenario, figures(&matrix, scenario, &[PAUSED, KEPT, LACKED])));
+    let runs = RUNS.iter().filter(|it| it.run.profile == "fault").map(|it| it.run.id.as_str());
+    let runs = format!("\nRuns: {}.\n", Vec::from_iter(runs).join(", "));
+    compare_parts(PAGE, &[table("scenario", verdicts), table("paused / dead / lacking", times) + &runs]);
+}
+
+#[test]
+fn tandem_has_passed_every_published_scenario_of_the_core() {
+    let matrix = Matrix::of(&RUNS);
+    let outcomes = matrix.scenarios.iter().map(|it| matrix.newest(it, "3xtandem").unwrap().fault.outcome);
+    assert_eq!(Vec::from_iter(outcomes), [Outcome::Pass; 12]);
+}
