@@ -461,7 +461,8 @@ impl Phases<'_> {
             timeline.pass(Duration::from_millis(100)).await?;
         }
         // Other products may repair configurations by a timer, as Nacos does every 30 s. Clusters with a Tandem node get no such time.
-        if let Some(configs) = self.clients.configs.as_ref().filter(|_| self.shape == Shape::Nacos) {
+        let is_without_tandem = self.shape == Shape::Nacos && !self.scenario.seats_tandem();
+        if let Some(configs) = self.clients.configs.as_ref().filter(|_| is_without_tandem) {
             while began.elapsed() < limit && !configs.are_equal().await {
                 timeline.pass(Duration::from_secs(1)).await?;
             }
