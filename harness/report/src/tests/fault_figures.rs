@@ -2,7 +2,7 @@
 
 use tandem_results::Outcome;
 
-use super::figures::{RUNS, compare_parts};
+use super::figures::{RUNS, compare_parts, markdown_table};
 use crate::format;
 use crate::sections::faults::{Column, KEPT, LACKED, PAUSED};
 use crate::sections::language::Language;
@@ -15,8 +15,8 @@ const TARGETS: [(&str, &str); 3] =
     [("3xtandem", "Tandem"), ("3xrnacos", "r-nacos"), ("3xnacos@2.3.2/database", "Nacos 2.3.2")];
 
 fn table<'a>(corner: &str, rows: impl IntoIterator<Item = (&'a str, [String; 3])>) -> String {
-    let rows = rows.into_iter().map(|(label, cells)| format!("| {label} | {} |\n", cells.join(" | ")));
-    format!("| {corner} | {} |\n|---|--:|--:|--:|\n{}", TARGETS.map(|it| it.1).join(" | "), String::from_iter(rows))
+    let rows = rows.into_iter().map(|(label, cells)| [label.to_owned()].into_iter().chain(cells).collect());
+    markdown_table(corner, &TARGETS.map(|(_, heading)| heading.to_owned()), rows)
 }
 
 /// These figures of a scenario at each target.

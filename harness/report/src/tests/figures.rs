@@ -99,9 +99,9 @@ pub(super) fn released(name: &str) -> Results {
     load(&root().join(format!("compat/released/results/{name}.json.gz"))).unwrap()
 }
 
-fn markdown_table(head: &[String], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+pub(super) fn markdown_table(corner: &str, head: &[String], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let rows: String = rows.into_iter().map(|it| format!("| {} |\n", it.join(" | "))).collect();
-    format!("| median | {} |\n|---|{}\n{rows}", head.join(" | "), "--:|".repeat(head.len()))
+    format!("| {corner} | {} |\n|---|{}\n{rows}", head.join(" | "), "--:|".repeat(head.len()))
 }
 
 fn stat_of(headline: &Headline) -> &'static str {
@@ -128,7 +128,7 @@ fn table(results: &Results, words: &[&str]) -> String {
         head.push(format!("{} over {}", head[0], head[1]));
     }
     rows.iter_mut().for_each(|it| it.truncate(head.len() + 1));
-    format!("{}\nRun: {}.\n", markdown_table(&head, rows), results.run.id)
+    format!("{}\nRun: {}.\n", markdown_table("median", &head, rows), results.run.id)
 }
 
 /// The CPU time of these requests, and the ratio of the first target to the last.
@@ -143,7 +143,7 @@ fn request_table(results: &Results, titles: &[&str]) -> String {
         [(*title).to_owned()].into_iter().chain(targets.iter().map(|it| group.cell(it, "p50"))).chain([ratio]).collect()
     };
     let head = Vec::from_iter(targets.iter().cloned().chain([format!("{first} over {last}")]));
-    format!("{}\nRun: {}.\n", markdown_table(&head, titles.iter().map(row)), results.run.id)
+    format!("{}\nRun: {}.\n", markdown_table("median", &head, titles.iter().map(row)), results.run.id)
 }
 
 fn deployment_table() -> String {
@@ -154,7 +154,7 @@ fn deployment_table() -> String {
             results.targets.iter().map(|it| group_of(&groups, headline).unwrap().cell(&it.target, stat_of(headline)));
         [headline.0.to_owned()].into_iter().chain(cells).collect()
     };
-    markdown_table(&headings(results), FLEET[..3].iter().map(row))
+    markdown_table("median", &headings(results), FLEET[..3].iter().map(row))
 }
 
 fn other_latencies() -> String {
@@ -165,7 +165,7 @@ fn other_latencies() -> String {
         vec![target.to_owned(), cell("sync-latency"), cell("push-latency"), results.run.id.clone()]
     };
     let targets = ["3xnacos@3.1.0", "3xrnacos", "3xnacos@1.4.1"];
-    markdown_table(&["sync latency", "push latency", "run"].map(str::to_owned), targets.map(row))
+    markdown_table("median", &["sync latency", "push latency", "run"].map(str::to_owned), targets.map(row))
 }
 
 fn commands() -> String {
@@ -209,7 +209,7 @@ fn the_table_of_the_readmes_is_from_one_commit_and_one_heap_size() {
         let group = groups.iter().find_map(|it| group_of(it, headline)).unwrap();
         [label.to_owned()].into_iter().chain(runs[0].targets.iter().map(|it| group.cell(&it.target, "p50"))).collect()
     });
-    let table = markdown_table(&headings(runs[0]), rows);
+    let table = markdown_table("median", &headings(runs[0]), rows);
     let deployment = deployment_table();
     compare_parts(
         "README.md",
