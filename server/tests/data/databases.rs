@@ -1,5 +1,6 @@
 //! Database servers that stall, restart, fail over, demand TLS, or are edited by hand.
 
+use std::net::TcpListener;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -104,6 +105,22 @@ fn a_database_that_comes_late_gets_no_user() {
     server.sql("DROP TABLE nacos.config_info");
     assert!(node.refusal().unwrap().contains("it lacks config_info"));
     assert_eq!(server.sql(users), "boss\nboss");
+}
+
+/// As after a pause of the node's machine in the middle of its login.
+#[test]
+fn a_first_attempt_that_outlasts_the_wait_for_the_database_is_not_the_last() {
+    let Some(server) = MariaDb::start() else { return };
+    let ([port], mut flags) = (ports(), on_mysql(&server, "nacos"));
+    flags.extend([url(0, port, ""), "-Ddb.pool.config.connectionTimeout=250".to_owned()]);
+    let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    let mut node = Node { flags, ..Node::new() };
+    node.start();
+    let first_attempt = listener.accept().unwrap();
+    let _relay = Relay::at(listener, ("127.0.0.1", server.port));
+    thread::sleep(Duration::from_millis(500));
+    drop(first_attempt);
+    node.until_ready();
 }
 
 #[test]

@@ -29,7 +29,11 @@ impl Relay {
     }
 
     pub(super) fn between(port: u16, to: (&'static str, u16)) -> Self {
-        let (listener, era) = (TcpListener::bind(("127.0.0.1", port)).unwrap(), Arc::new(AtomicUsize::new(0)));
+        Relay::at(TcpListener::bind(("127.0.0.1", port)).unwrap(), to)
+    }
+
+    pub(super) fn at(listener: TcpListener, to: (&'static str, u16)) -> Self {
+        let (port, era) = (listener.local_addr().unwrap().port(), Arc::new(AtomicUsize::new(0)));
         let shared = Arc::clone(&era);
         thread::spawn(move || {
             for client in listener.incoming().flatten().take_while(|_| shared.load(SeqCst) != usize::MAX) {

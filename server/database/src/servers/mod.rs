@@ -111,7 +111,8 @@ pub async fn tables(storage: &StorageSettings) -> anyhow::Result<Option<Layout>>
 
 /// Why the servers could not be used in one round of attempts.
 struct Failures {
-    begun: Instant,
+    /// The wait before this round. The round's own time does not count: the node may have been paused in it.
+    waited: Duration,
     reasons: Vec<String>,
     /// Whether a server may still be starting.
     may_end: bool,
@@ -119,11 +120,11 @@ struct Failures {
 
 impl Failures {
     fn since(begun: Instant) -> Self {
-        Failures { begun, reasons: Vec::new(), may_end: false }
+        Failures { waited: begun.elapsed(), reasons: Vec::new(), may_end: false }
     }
 
     fn add(&mut self, pool: &Pool, failure: &Failure) {
-        self.may_end |= matches!(failure, Failure::Broken(_)) && self.begun.elapsed() < pool.limits.wait;
+        self.may_end |= matches!(failure, Failure::Broken(_)) && self.waited < pool.limits.wait;
         self.reasons.push(format!("{}: {failure}", pool.address));
     }
 
