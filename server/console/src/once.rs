@@ -27,12 +27,17 @@ pub(crate) fn parameter() -> String {
 }
 
 /// The same for the same input of one user at one page. The length stands for a file, which is not read yet.
-fn key(visit: &Visit<'_>) -> String {
+fn key(visit: &Visit<'_>, user: &str) -> String {
     let request = visit.request;
-    let user = visit.user.as_ref().map_or("", |user| &user.name);
     let params = request.params.iter().flat_map(|(name, value)| [*name, *value]);
     let parts = [user, request.path, (request.header)("content-length")].into_iter().chain(params);
     fingerprint(&parts.map(fingerprint).collect::<String>())
+}
+
+/// Whether this user has sent the same before.
+pub(crate) fn is_repetition(visit: &Visit<'_>, user: &str) -> bool {
+    let key = key(visit, user);
+    LATEST.lock().iter().any(|submission| submission.key == key)
 }
 
 fn result_of(key: String) -> Arc<OnceCell<Reply>> {
@@ -57,7 +62,8 @@ pub(crate) async fn act(visit: &Visit<'_>) -> Outcome {
             not_done => Err(not_done),
         }
     };
-    match result_of(key(visit)).get_or_try_init(run).await {
+    let user = visit.user.as_ref().map_or("", |user| &user.name);
+    match result_of(key(visit, user)).get_or_try_init(run).await {
         Ok(done) => Ok(done.clone()),
         Err(not_done) => not_done,
     }

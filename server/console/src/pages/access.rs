@@ -7,7 +7,7 @@ use tandem_auth::resource;
 use tandem_database::page::Page;
 
 use super::question::{Subject, ask_first};
-use super::session::new_password;
+use super::session::{new_password, set_password};
 use super::{Outcome, Reply, done};
 use crate::basis;
 use crate::failure::Failure;
@@ -138,15 +138,6 @@ fn typed_resource(visit: &Visit<'_>) -> Result<String, Failure> {
         ));
     }
     Ok(pattern)
-}
-
-async fn set_password(visit: &Visit<'_>, name: &str) -> Result<(), Failure> {
-    let (auth, password) = (visit.host.auth()?, new_password(visit, "password")?);
-    let version = auth.password_version(name).await?;
-    if visit.given("base").is_some() && !basis::is_known(visit, &basis::fingerprint(&version)) {
-        return Err(basis::changed_meanwhile(&version).about(visit.say("Password", "密码")));
-    }
-    Ok(auth.change_password(name, password, visit.asker()).await?)
 }
 
 pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {

@@ -115,8 +115,7 @@ pub(crate) type Outcome = Result<Reply, Failure>;
 pub(crate) async fn show(visit: &Visit<'_>) -> Outcome {
     match visit.request.path.trim_start_matches(HOME) {
         "" => configs::home(visit).await,
-        "password" if visit.user.is_none() => Ok(session::form(visit).await),
-        "password" => Ok(Reply::Page("password", context! {})),
+        "password" => session::password_form(visit).await,
         "configs" => configs::list(visit).await,
         "config" => config::show(visit).await,
         "edit" if visit.request.is_post => Ok(editor::show(visit).await.unwrap_or_else(|_| editor::keep_input(visit))),

@@ -5,9 +5,9 @@ use tandem_auth::passwords::TOO_MANY_GUESSES;
 use tandem_auth::{Credentials, DEFAULT_USER, Denied, User};
 
 use super::{Outcome, Reply, done};
-use crate::cookies;
 use crate::failure::Failure;
 use crate::visit::Visit;
+use crate::{basis, cookies, once};
 
 /// BCrypt ignores the rest of a longer password.
 const PASSWORD_BYTES_MAX: usize = 72;
@@ -41,6 +41,10 @@ pub(crate) async fn identify(visit: &mut Visit<'_>) -> Result<Option<(String, i6
     let host = visit.host;
     let Some(name) = visit.given("login_name").filter(|_| visit.request.is_post) else {
         visit.user = logged_in(visit).await?.into_iter().next();
+        if visit.user.is_none() {
+            visit.user = repeater_of_own_password(visit).await;
+            return Ok(visit.user.as_ref().zip(host.auth().ok()).map(|(user, auth)| auth.session(user)));
+        }
         return Ok(None);
     };
     let auth = host.auth()?;
@@ -66,6 +70,13 @@ pub(crate) async fn identify(visit: &mut Visit<'_>) -> Result<Option<(String, i6
     let token = auth.session(&user);
     visit.user = Some(user);
     Ok(Some(token))
+}
+
+/// The first request of a double click may have ended the login of the second. That one has the new password.
+async fn repeater_of_own_password(visit: &Visit<'_>) -> Option<User> {
+    let name = visit.given("name").filter(|name| visit.request.is_post && once::is_repetition(visit, name))?;
+    let login = credentials(visit, None, Some((name, visit.given("password")?)));
+    visit.host.auth().ok()?.identify(login).await.ok()
 }
 
 /// A new password ends the login in which it was set. Returns the token of the next one, and its seconds.
@@ -98,12 +109,29 @@ pub(super) fn new_password<'a>(visit: &Visit<'a>, name: &str) -> Result<&'a str,
     }
 }
 
+/// Sets the password in the form, unless another one was set since the form was shown.
+pub(super) async fn set_password(visit: &Visit<'_>, name: &str) -> Result<(), Failure> {
+    let (auth, password) = (visit.host.auth()?, new_password(visit, "password")?);
+    let version = auth.password_version(name).await?;
+    if visit.given("base").is_some() && !basis::is_known(visit, &basis::fingerprint(&version)) {
+        return Err(basis::changed_meanwhile(&version).about(visit.say("Password", "密码")));
+    }
+    Ok(auth.change_password(name, password, visit.asker()).await?)
+}
+
+/// The form for a user's own password.
+pub(super) async fn password_form(visit: &Visit<'_>) -> Outcome {
+    let Some(user) = &visit.user else { return Ok(form(visit).await) };
+    let present = basis::fingerprint(&visit.host.auth()?.password_version(&user.name).await?);
+    Ok(Reply::Page("password", context! { present }))
+}
+
 pub(super) async fn change_password(visit: &Visit<'_>) -> Outcome {
     let user = visit.user.as_ref().ok_or_else(|| Failure::new(403, "Log in first.", "请先登录。"))?;
     // On an open node, anybody can log in with the default password.
     if !visit.request.needs_login {
         visit.need_admin()?;
     }
-    visit.host.auth()?.change_password(&user.name, new_password(visit, "password")?, visit.asker()).await?;
+    set_password(visit, &user.name).await?;
     done(visit, "saved")
 }

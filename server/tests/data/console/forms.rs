@@ -304,6 +304,25 @@ impl<'a> Scene<'a> {
         assert_eq!((form.served)(&self.api, 3), 1, "{}", form.url);
     }
 
+    /// A new password ends the login of every other browser.
+    fn change_own_password(&mut self) {
+        let form = form("password", enter_password, PRIMARY, |api, n| logs_in(api, "bob", &format!("word{n}")));
+        let form = Form { has_secret: true, ..form };
+        self.api.add_user("bob", &[]);
+        self.tab.end_login().go("").log_in("bob", "hunter2");
+        self.double_click(&form);
+        enter_password(self.tab.go(form.url), 2);
+        self.second.end_login().go("").log_in("bob", "word1");
+        self.write_in_second_tab(&form, 3);
+        send(&mut self.tab, PRIMARY).log_in("bob", "word3").shows("#error", "enter it again");
+        enter_password(&mut self.tab, 2);
+        send(&mut self.tab, PRIMARY);
+        self.is_conflict(&form, 2, 3);
+        enter_password(&mut self.tab, 2);
+        send(&mut self.tab, PRIMARY);
+        self.agrees(&form, 2, true);
+    }
+
     /// Takes the question before a deletion through the same.
     fn delete(&mut self, url: &str, (row, button): (&str, &str), is_served: &dyn Fn(&Api<'_>) -> bool) {
         self.tab.go(url).follow(row, button).reload().lacks("[name=confirmed]");
@@ -355,6 +374,22 @@ fn every_addition_and_deletion_happens_once() {
 }
 
 #[test]
+fn a_user_who_changes_the_own_password_stays_logged_in_and_replaces_no_other_change() {
+    at_node(&[], |scene| scene.change_own_password());
+}
+
+#[test]
+fn the_repetition_of_a_new_password_outlasts_the_login_that_it_has_ended() {
+    let node = standalone_with(closing(&[PASSWORD]));
+    let user = Api::admin(&node).add_user("bob", &[]);
+    let send = |once: u8| {
+        let form = "do=change&name=bob&password=word1&password_again=word1";
+        user.browse(&format!("POST /console/password?once={once}"), form).0
+    };
+    assert_eq!([send(1), send(1), send(2)], [303, 303, 403]);
+}
+
+#[test]
 #[ignore = "takes long; .ci/nightly runs it"]
 fn all_of_that_holds_with_mariadb() {
     let Some(server) = MariaDb::start() else { return };
@@ -362,5 +397,6 @@ fn all_of_that_holds_with_mariadb() {
         EDITS.iter().for_each(|form| scene.edit(form));
         ADDITIONS.iter().for_each(|form| scene.add(form));
         scene.delete_all();
+        scene.change_own_password();
     });
 }

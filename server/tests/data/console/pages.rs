@@ -7,6 +7,7 @@ use serde_json::json;
 use super::tab::{DESKTOP, Tab};
 use crate::ai::{entry, release, serve};
 use crate::clients::{Api, Sdk, closed_node, encoded};
+use crate::library;
 use crate::node::{KEY, Node, start_cluster};
 
 const PHONE: (u32, u32) = (375, 740);
@@ -72,6 +73,7 @@ fn fill(api: &Api<'_>, text: &str, content: &str) -> Sdk {
         ("variables", &variables),
     ];
     api.done("POST /v3/admin/ai/prompt", &prompt);
+    library::release(api, "skills", "forecast", "Tells the weather of a city.");
     api.publish("", "shop.yaml", content);
     api.publish("dev", "legacy.xml", "<a/>");
     api.done("DELETE /v1/cs/configs", &[named[0], named[1], ("dataId", "legacy.xml")]);
@@ -97,6 +99,8 @@ fn pages() -> Vec<(&'static str, String, bool)> {
         ("mcp-server", format!("mcp-server?ns=dev&entry={SERVER_ID}&version=1"), true),
         ("agent", "agent?ns=dev&entry=weather".to_owned(), true),
         ("prompt", "library-entry?ns=dev&entry=greeting".to_owned(), true),
+        ("skills", "library?shelf=skill".to_owned(), false),
+        ("skill", "library-entry?shelf=skill&entry=forecast".to_owned(), false),
         ("new-mcp", "mcp-edit?ns=dev".to_owned(), false),
         ("mcp-edit", format!("mcp-edit?ns=dev&entry={SERVER_ID}&version=1"), true),
         ("new-agent", "agent-edit?ns=dev".to_owned(), false),
@@ -202,7 +206,7 @@ fn a_cluster_shows_its_members_and_every_member_takes_changes() {
             [("namespaceId", "dev"), ("serviceName", "shop"), ("ip", "10.0.0.2"), ("port", "8080"), ("weight", "5")];
         api.done("PUT /v1/ns/instance", &changed);
         api.register("dev", "shop", "10.0.0.1", json!({"version": "2.4.0"}));
-        pictures(&mut tab, Path::new(&folder));
+        pictures(&mut tab, &api, Path::new(&folder));
         tab.root = format!("http://127.0.0.1:{}/nacos/", nodes[0].port);
     }
     tab.go("cluster?lang=en").had_no_errors();
@@ -212,6 +216,9 @@ fn a_cluster_shows_its_members_and_every_member_takes_changes() {
     tab.comes_to_show("#alarms", "Changes need 2 of the 3 members");
     nodes[1].kill();
     tab.comes_to_show("#alarms .bad", "no quorum").go("edit?lang=zh").shows("#alarms .bad", "集群未达到法定人数");
+    if let Some(folder) = std::env::var_os("TANDEM_SCREENSHOTS") {
+        picture(&mut tab, Path::new(&folder), ("alarm", "cluster?"), |_| ());
+    }
     nodes[1].start();
     nodes[2].start();
     tab.wait("!document.querySelector('#alarms .banner')");
@@ -219,22 +226,39 @@ fn a_cluster_shows_its_members_and_every_member_takes_changes() {
     tab.wait("!document.querySelector('#stale').hidden");
 }
 
-fn pictures(tab: &mut Tab, folder: &Path) {
+fn pictures(tab: &mut Tab, api: &Api<'_>, folder: &Path) {
     std::fs::create_dir_all(folder).unwrap();
-    let more = [("login", "login?"), ("confirm", "users?"), ("error", "service?service=none")];
+    let more = [
+        ("login", "login?"),
+        ("confirm", "users?"),
+        ("error", "service?service=none"),
+        ("conflict", "edit?ns=dev&group=DEFAULT_GROUP&dataId=payment.properties"),
+        ("password-conflict", "users?edit=shop-team"),
+    ];
     for (name, url, _) in pages().into_iter().chain(more.map(|(name, url)| (name, url.to_owned(), false))) {
-        for (lang, theme) in [("en", "light"), ("en", "dark"), ("zh", "light"), ("zh", "dark")] {
-            tab.go(&format!("{url}&lang={lang}&theme={theme}"));
-            if name == "confirm" {
-                tab.act("delete-user");
-            } else if name == "gray" {
-                tab.fill(&[("rule", "AppName=shop-team")]).act("review");
+        picture(tab, folder, (name, &url), |tab| match name {
+            "confirm" => _ = tab.act("delete-user"),
+            "gray" => _ = tab.fill(&[("rule", "AppName=shop-team")]).act("review"),
+            "conflict" => {
+                api.publish("dev", "payment.properties", &format!("a={}", rand::random::<u32>()));
+                tab.fill(&[("content", "a=mine")]).act("review");
             }
-            for (device, size) in [("phone", PHONE), ("desktop", DESKTOP)] {
-                tab.browser.resize(size);
-                std::fs::write(folder.join(format!("{device}-{lang}-{theme}-{name}.png")), tab.browser.picture())
-                    .unwrap();
+            "password-conflict" => {
+                api.done("PUT /v1/auth/users", &[("username", "shop-team"), ("newPassword", "other")]);
+                tab.fill(&[("password", "mine"), ("password_again", "mine")]).act("set-password");
             }
+            _ => {}
+        });
+    }
+}
+
+/// Keeps a page in every language, theme and size.
+fn picture(tab: &mut Tab, folder: &Path, (name, url): (&str, &str), prepare: impl Fn(&mut Tab)) {
+    for (lang, theme) in [("en", "light"), ("en", "dark"), ("zh", "light"), ("zh", "dark")] {
+        prepare(tab.go(&format!("{url}&lang={lang}&theme={theme}")));
+        for (device, size) in [("phone", PHONE), ("desktop", DESKTOP)] {
+            tab.browser.resize(size);
+            std::fs::write(folder.join(format!("{device}-{lang}-{theme}-{name}.png")), tab.browser.picture()).unwrap();
         }
     }
 }
