@@ -16,7 +16,7 @@ use tandem_results::history::{Phase, Us};
 use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line};
 use super::looks::{Looks, Seen};
-use super::{origin, replacement};
+use super::{origin, owner, replacement};
 
 pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     history.lifetimes.iter().any(|it| !it.owed.is_empty()).then_some(())?;
@@ -53,7 +53,8 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             let names: Vec<_> = nodes.iter().map(|it| history.node_name(it.0)).collect();
             let ack = history.last_ack(*instance, at);
             let alive = ack.map(|it| format!(", last acknowledged at {},", seconds(it.0))).unwrap_or_default();
-            let says = format!("instance {instance}{alive} is not shown by {} at {}", names.join(", "), seconds(at));
+            let (names, owned) = (names.join(", "), owner::clause(history, *instance, at));
+            let says = format!("instance {instance}{alive} is not shown by {names} at {}{owned}", seconds(at));
             (says, ack.map(|it| it.1).into_iter().chain(nodes.iter().map(|it| it.2)).collect())
         });
     }

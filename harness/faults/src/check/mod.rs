@@ -26,6 +26,7 @@ mod lost;
 mod lost_config;
 mod lost_write;
 mod origin;
+mod owner;
 mod reads;
 mod ready;
 mod record;

@@ -19,10 +19,9 @@
 //! | no node, so a delayed message has brought it | if an official node had acknowledged it last |
 
 use tandem_results::history::Us;
-use tandem_results::history::addresses::client_address;
-use tandem_targets::ring::responsible;
 
 use super::history_index::{HistoryIndex, Spell};
+use super::owner;
 use super::replacement::RENEWAL;
 
 /// Faults after which a node sends no deletions for its clients.
@@ -85,7 +84,7 @@ pub(super) fn is_sent_by_official(history: &HistoryIndex<'_>, instance: u32, lef
     let (official, tandem): (Vec<_>, Vec<_>) = keepers.partition(|node| is_official(*node));
     match (official.as_slice(), tandem.as_slice()) {
         ([_, ..], []) => true,
-        ([_, ..], [_, ..]) => owner(history, instance).is_some_and(is_official),
+        ([_, ..], [_, ..]) => owner::of_address(history, instance).is_some_and(is_official),
         ([], [_, ..]) => false,
         ([], []) => history.holders(instance, left).last().is_some_and(|(_, node)| is_official(*node)),
     }
@@ -109,19 +108,12 @@ fn kills_of_owner<'a>(
     instance: u32,
     left: Us,
 ) -> impl Iterator<Item = (usize, &'a Spell<'a>)> {
-    let owner = owner(history, instance).filter(|it| history.is_later_nacos(*it));
+    let owner = owner::of_address(history, instance).filter(|it| history.is_later_nacos(*it));
     let kills = history.faults.iter().filter(move |it| it.fault.kind == "kill" && it.fault.at <= left);
     kills.filter_map(move |kill| {
         let node = owner.filter(|it| kill.involves(*it))?;
         kill.loaded.get(&node).is_none_or(|loaded| *loaded <= left + history.settled).then_some((node, kill))
     })
-}
-
-/// The node that owns the address of the instance while all members are up.
-pub(super) fn owner(history: &HistoryIndex<'_>, instance: u32) -> Option<usize> {
-    let members: Vec<&str> = history.header.addresses.iter().map(String::as_str).collect();
-    let owner = responsible(&client_address(instance), &members)?;
-    members.iter().position(|it| *it == owner)
 }
 
 /// Whether an official node has the same error within a settling time.

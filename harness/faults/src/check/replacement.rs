@@ -20,7 +20,7 @@ use tandem_results::history::{Event, OpKind, Us};
 use super::finding::{Figure, Finding, seconds};
 use super::history_index::{HistoryIndex, Spell};
 use super::looks::Seen;
-use super::origin;
+use super::owner;
 
 /// Official nodes send a registration on after a second, and read their lists anew half a second later.
 const SPREAD: Us = 3_000_000;
@@ -107,7 +107,7 @@ fn is_withdrawn(history: &HistoryIndex<'_>, instance: u32, look: &Seen<'_>) -> b
 
 /// Whether the member that owns the address of the instance is an official node that starts or hangs.
 fn has_no_owner(history: &HistoryIndex<'_>, instance: u32, at: Us) -> bool {
-    let Some(node) = origin::owner(history, instance) else { return false };
+    let Some(node) = owner::of_address(history, instance) else { return false };
     let starts = |it: &Spell<'_>| {
         it.involves(node) && it.seated.is_some_and(|(from, _)| (from..it.until().saturating_add(RENEWAL)).contains(&at))
     };

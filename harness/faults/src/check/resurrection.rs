@@ -34,7 +34,7 @@ use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line};
 use super::lifetimes::Departed;
 use super::looks::Seen;
-use super::origin;
+use super::{origin, owner};
 
 /// Figure with a value for each instance that came back because its official owner missed the removal while it started: the
 /// time until it was back.
@@ -99,7 +99,8 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             let (name, shown) = (history.node_name_at(back.node, back.sent), seconds(back.shown.0));
             let before = back.gone.map(|it| format!(", after it had been gone there at {}", seconds(it.0)));
             let how = before.unwrap_or_else(|| " at the end".to_owned());
-            let says = format!("instance {instance}, whose deregistration was acknowledged at {left}, is shown by {name} at {shown}{how}");
+            let owned = owner::clause(history, *instance, back.departed.at);
+            let says = format!("instance {instance}, whose deregistration was acknowledged at {left}, is shown by {name} at {shown}{how}{owned}");
             let lines = [back.departed.line, back.shown.1].into_iter().chain(back.gone.map(|it| it.1));
             (says, lines.collect())
         });

@@ -17,6 +17,7 @@ use super::finding::{Check, Figure, Finding, ms, seconds};
 use super::history_index::{HistoryIndex, Line};
 use super::lifetimes::Abandoned;
 use super::looks::Seen;
+use super::owner;
 
 /// Time by which a node must have dropped an instance whose client is gone.
 fn gone_by(history: &HistoryIndex<'_>, instance: u32, abandoned: Abandoned, node: usize) -> Us {
@@ -64,7 +65,12 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
                 remained.insert(instance, look.sent - abandoned.at);
                 let is_zombie = look.sent > gone_by(history, instance, abandoned, node);
                 if is_zombie {
-                    zombies.entry(instance).or_insert((node, look.done, look.line, abandoned));
+                    let sighting = (node, look.done, look.line, abandoned);
+                    let first = zombies.entry(instance).or_insert(sighting);
+                    // The others only repeat what the owner tells them.
+                    if first.0 != node && owner::at(history, instance, abandoned.at) == Some(node) {
+                        *first = sighting;
+                    }
                 }
                 let last = match history.was_tandem(node, look.sent) {
                     true if is_zombie => by_tandem.entry(instance).or_default(),
@@ -100,9 +106,10 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             let by = gone_by(history, instance, abandoned, node);
             let (last, shown) = (seconds(abandoned.at), seconds(at));
             let (name, by) = (history.node_name(node), seconds(by));
+            let owned = owner::clause(history, instance, abandoned.at);
             let says = format!(
                 "instance {instance}, whose client was last heard of at {last}, is shown by {name} at {shown}; \
-                 it was to be gone by {by}"
+                 it was to be gone by {by}{owned}"
             );
             (says, vec![abandoned.line, line])
         });

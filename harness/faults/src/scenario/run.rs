@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use tandem_client::Protocol;
-use tandem_results::history::{Event, Header, Phase, Recorder, Us};
+use tandem_results::history::{Event, Header, Ownership, Phase, Recorder, Us};
 use tandem_results::stats::derived_seed;
 use tandem_targets::access::AccessOptions;
 use tandem_targets::network::Fabric;
@@ -224,7 +224,20 @@ fn header(cluster: &Cluster, scenario: &Scenario, shape: Shape, clients: &Client
         clients_fall_silent: scenario.load.silent,
         seats_tandem: scenario.seats_tandem(),
         issues: scenario.issues.clone(),
+        ownership: ownership(cluster, scenario, &clients.load),
     }
+}
+
+fn ownership(cluster: &Cluster, scenario: &Scenario, load: &Load) -> Option<Ownership> {
+    if cluster.nodes.len() < 2 {
+        return None;
+    }
+    if load.is_grpc {
+        return (!load.has_http_clients).then_some(Ownership::Connection);
+    }
+    let has_ring = cluster.nodes.iter().all(|node| [NodeKind::Tandem, NodeKind::Nacos].contains(&node.kind));
+    let rule = if cluster.is_nacos_2() { Ownership::Address } else { Ownership::Service };
+    (has_ring && !scenario.replaces()).then_some(rule)
 }
 
 /// All clients and observers of a run.

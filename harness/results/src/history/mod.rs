@@ -200,6 +200,21 @@ pub struct Header {
     pub seats_tandem: bool,
     /// Numbers of the Nacos issues that the scenario covers.
     pub issues: Vec<u32>,
+    /// Absent where no single rule is known to hold for the whole run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ownership: Option<Ownership>,
+}
+
+/// What decides the node that keeps an instance alive, removes it, and tells the others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Ownership {
+    /// The connection of its gRPC client.
+    Connection,
+    /// A hash of the name of its service.
+    Service,
+    /// A hash of its address.
+    Address,
 }
 
 named! {

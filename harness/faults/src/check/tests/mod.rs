@@ -2,7 +2,7 @@
 
 use tale::{Fate, S, Tale, op};
 use tandem_results::Outcome;
-use tandem_results::history::{Change, Ended, Event, Fault, OpKind, Phase, Push, Try};
+use tandem_results::history::{Change, Ended, Event, Fault, OpKind, Ownership, Phase, Push, Try};
 
 use super::*;
 use crate::scenario::{JudgedRun, Shape, compare_runs};
@@ -313,6 +313,27 @@ fn a_zombie() {
     assert!(says.contains("is shown by node 0 (tandem) at 60.253 s") && says.ends_with("gone by 60.005 s"), "{says}");
     assert_eq!(judged(&Tale::lying(2, 11, 50, 64, true)).verdict, Verdict::Pass);
     fails(&Tale::lying(2, 11, 50, 90, true), &[Check::Agreement, Check::NoZombie], "shows instance 11");
+}
+
+#[test]
+fn a_zombie_at_all_nodes_is_marked_at_its_owner() {
+    let addresses = ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"];
+    let owned = "owns it while all members are up";
+    // The client spoke to node 2. The hashes are those of `DEFAULT_GROUP@@c` and `127.16.0.12:8080`.
+    for (ownership, node, role) in [
+        (Ownership::Connection, 2, "had the connection of its client"),
+        (Ownership::Service, 0, owned),
+        (Ownership::Address, 1, owned),
+    ] {
+        let mut tale = Tale::lying(0, 11, 50, 90, true);
+        tale.lies.extend([1, 2].into_iter().flat_map(|node| Tale::lying(node, 11, 50, 90, true).lies));
+        tale.header.addresses = addresses.map(str::to_owned).into();
+        tale.header.services[1] = "c".to_owned();
+        tale.header.ownership = Some(ownership);
+        let violation = judged(&tale).finding(Check::NoZombie).unwrap().violations[0].clone();
+        assert_eq!(violation.evidence.last().unwrap().node, Some(node), "{ownership:?}");
+        assert!(violation.says.ends_with(&format!("; node {node} (tandem) {role}")), "{}", violation.says);
+    }
 }
 
 #[test]
