@@ -11,7 +11,7 @@
 //! | writes a user, role or permission | always |
 //! | is in its `needs` | always |
 //!
-//! The conversations of gRPC clients bring their own data.
+//! A read that waits for a timer of the server, such as a health check, counts as a write. The conversations of gRPC clients bring their own data.
 
 use std::collections::BTreeSet;
 
@@ -23,6 +23,8 @@ use super::play::described;
 
 /// In [`Case::needs`]: every earlier case.
 const ALL: &str = "*";
+/// A case that may take this many seconds waits for a timer. Shorter waits are for a write to show.
+const TIMER_MIN: f64 = 5.0;
 
 /// A part of a server's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,7 +67,8 @@ impl<'a> Subject<'a> {
     }
 
     fn writes(&self) -> bool {
-        !self.case.is_read() || !self.case.raw.is_empty() || self.request.contains("_method=")
+        let awaits_timer = self.case.wait.max(self.case.deadline.unwrap_or_default()) >= TIMER_MIN;
+        awaits_timer || !self.case.is_read() || !self.case.raw.is_empty() || self.request.contains("_method=")
     }
 
     /// Whether this case relies on what an earlier one has written.
@@ -171,9 +174,12 @@ mod tests {
             case("instances", "GET", "/ns/instance/list", "serviceName=a"),
             case("services", "GET", "/ns/service/list", "pageNo=1"),
             case("new", "POST", "/ns/instance", "serviceName=b&ip=1.1.1.1&port=1"),
+            Case { deadline: Some(25.0), ..case("checked", "GET", "/ns/instance/list", "serviceName=b") },
+            case("later", "GET", "/ns/instance/list", "serviceName=b"),
         ];
         let needs = Needs::among(&Vec::from_iter(&cases));
         let of = |id| needs.of(id).iter().map(|case| case.id.as_str()).collect::<Vec<_>>().join(" ");
         assert_eq!(["one", "instances", "services", "new"].map(of), ["a1", "a1 a2", "a1 a2 elsewhere", ""]);
+        assert_eq!(of("later"), "new checked");
     }
 }

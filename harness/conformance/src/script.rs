@@ -17,6 +17,8 @@ const REQUESTS_MAX: usize = 20;
 const LINE_BYTES_MAX: usize = 1500;
 /// The server of a script that is started without one.
 const LOCAL_URL: &str = "http://127.0.0.1:8848";
+/// Placeholders for the server's own address, and for a port at which the harness listens.
+const OF_HARNESS: [&str; 2] = ["{self", "{open_port}"];
 /// The statuses of a server that has no such route.
 const NO_ROUTE: [u32; 3] = [404, 405, 501];
 
@@ -99,7 +101,8 @@ fn curl_script(steps: &[&Case]) -> Option<String> {
 
 /// `None` where the request has parts that only the harness knows, or bytes that are no text.
 fn curl(case: &Case) -> Option<String> {
-    let is_of_harness = !case.raw.is_empty() || !case.take.is_empty() || described(case).contains("{self");
+    let has_placeholder = OF_HARNESS.iter().any(|placeholder| described(case).contains(placeholder));
+    let is_of_harness = !case.raw.is_empty() || !case.take.is_empty() || has_placeholder;
     if is_of_harness || case.is_of_console() {
         return None;
     }
@@ -136,6 +139,15 @@ mod tests {
     use std::process::Command;
 
     use super::*;
+
+    #[test]
+    fn curl_gets_no_case_that_needs_a_listener_of_the_harness() {
+        let mut case = Case { method: "POST".to_owned(), path: "/p".to_owned(), ..Case::bare("X") };
+        case.raw_query = Some("port={closed_port}".to_owned());
+        assert!(curl_script(&[&case]).is_some());
+        case.raw_query = Some("port={open_port}".to_owned());
+        assert_eq!(curl_script(&[&case]), None);
+    }
 
     #[test]
     fn a_text_of_a_case_is_one_argument_of_curl_and_never_a_command() {
