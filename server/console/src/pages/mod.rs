@@ -37,7 +37,7 @@ pub(crate) mod session;
 mod settings;
 mod transfer;
 
-use minijinja::{Value, context};
+use minijinja::Value;
 
 use crate::assets;
 use crate::failure::Failure;
