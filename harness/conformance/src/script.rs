@@ -7,6 +7,7 @@ use tandem_results::cases::{REFUSED, has_tag};
 use tandem_results::{CaseResult, Level, quoted};
 
 use super::case::Case;
+use super::confined::names;
 use super::needs::Needs;
 use super::place::Place;
 use super::play::{described, request};
@@ -44,7 +45,7 @@ impl Scripts<'_> {
         let by_id: HashMap<&str, &CaseResult> = results.iter().map(|result| (result.case_id(), result)).collect();
         let script = |result: &CaseResult| {
             let case = self.sequence.iter().find(|case| case.id == result.case_id())?;
-            let mut steps = narrowed(needs.of(&case.id), result, &by_id);
+            let mut steps = narrowed(needs.of(&case.id), (case, result), &by_id);
             steps.push(case);
             let curl = self.is_for_curl.then(|| curl_script(&steps)).flatten();
             Some(curl.unwrap_or_else(|| self.command(case)))
@@ -65,12 +66,16 @@ impl Scripts<'_> {
 }
 
 /// Leaves out the needed cases that this run shows to be without effect on the difference.
-fn narrowed<'a>(mut needed: Vec<&'a Case>, result: &CaseResult, by_id: &HashMap<&str, &CaseResult>) -> Vec<&'a Case> {
+fn narrowed<'a>(
+    mut needed: Vec<&'a Case>,
+    (subject, result): (&Case, &CaseResult),
+    by_id: &HashMap<&str, &CaseResult>,
+) -> Vec<&'a Case> {
     let is_refused = |case: &Case| by_id.get(case.id.as_str()).is_some_and(|result| has_tag(result, REFUSED));
     let is_alike = |case: &Case| by_id.get(case.id.as_str()).is_some_and(|result| result.is_alike(Level::Meaning));
     needed.retain(|case| !(is_refused(case) && is_alike(case)));
-    if lacks_route(result, by_id) {
-        // It is enough that the reference has the object.
+    if names(subject).is_empty() && lacks_route(result, by_id) {
+        // It is enough that the reference has something to list. A named object needs all its writes.
         let creation = needed.iter().rposition(|case| case.method == "POST" && !is_refused(case));
         return creation.and_then(|position| needed.get(position).copied()).into_iter().collect();
     }
@@ -147,6 +152,21 @@ mod tests {
         assert!(curl_script(&[&case]).is_some());
         case.raw_query = Some("port={open_port}".to_owned());
         assert_eq!(curl_script(&[&case]), None);
+    }
+
+    #[test]
+    fn at_a_server_without_the_route_a_named_object_keeps_all_its_writes() {
+        let case = |id: &str, method: &str, query: &str| Case {
+            method: method.to_owned(),
+            raw_query: Some(query.to_owned()),
+            ..Case::bare(id)
+        };
+        let writes = [case("plain", "POST", "dataId=a"), case("tagged", "POST", "dataId=a&tag=t")];
+        let count = |query: &str| {
+            let read = case("read", "GET", query);
+            narrowed(Vec::from_iter(&writes), (&read, &CaseResult::default()), &HashMap::new()).len()
+        };
+        assert_eq!(["dataId=a", "pageNo=1"].map(count), [2, 1]);
     }
 
     #[test]
