@@ -18,8 +18,6 @@ const REQUESTS_MAX: usize = 20;
 const LINE_BYTES_MAX: usize = 1500;
 /// The server of a script that is started without one.
 const LOCAL_URL: &str = "http://127.0.0.1:8848";
-/// Placeholders for the server's own address, and for a port at which the harness listens.
-const OF_HARNESS: [&str; 2] = ["{self", "{open_port}"];
 /// The statuses of a server that has no such route.
 const NO_ROUTE: [u32; 3] = [404, 405, 501];
 
@@ -91,6 +89,10 @@ fn lacks_route(result: &CaseResult, by_id: &HashMap<&str, &CaseResult>) -> bool 
 }
 
 fn curl_script(steps: &[&Case]) -> Option<String> {
+    // A read may show the health of an instance at a port where only the harness listens.
+    if steps.last()?.is_read() && steps.iter().any(|case| described(case).contains("{open_port}")) {
+        return None;
+    }
     let mut lines = vec![format!("NACOS=${{1:-{LOCAL_URL}}}")];
     let mut has_written = false;
     for case in steps {
@@ -106,8 +108,7 @@ fn curl_script(steps: &[&Case]) -> Option<String> {
 
 /// `None` where the request has parts that only the harness knows, or bytes that are no text.
 fn curl(case: &Case) -> Option<String> {
-    let has_placeholder = OF_HARNESS.iter().any(|placeholder| described(case).contains(placeholder));
-    let is_of_harness = !case.raw.is_empty() || !case.take.is_empty() || has_placeholder;
+    let is_of_harness = !case.raw.is_empty() || !case.take.is_empty() || described(case).contains("{self");
     if is_of_harness || case.is_of_console() {
         return None;
     }
@@ -146,12 +147,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn curl_gets_no_case_that_needs_a_listener_of_the_harness() {
-        let mut case = Case { method: "POST".to_owned(), path: "/p".to_owned(), ..Case::bare("X") };
-        case.raw_query = Some("port={closed_port}".to_owned());
-        assert!(curl_script(&[&case]).is_some());
-        case.raw_query = Some("port={open_port}".to_owned());
-        assert_eq!(curl_script(&[&case]), None);
+    fn curl_gets_no_read_that_needs_a_listener_of_the_harness() {
+        let case = |method: &str, query: &str| Case {
+            method: method.to_owned(),
+            raw_query: Some(query.to_owned()),
+            ..Case::bare("X")
+        };
+        let (open, closed) = (case("POST", "port={open_port}"), case("POST", "port={closed_port}"));
+        let read = case("GET", "serviceName=a");
+        let is_for_curl = |steps: [&Case; 2]| curl_script(&steps).is_some();
+        assert_eq!([[&open, &read], [&closed, &read], [&open, &closed]].map(is_for_curl), [false, true, true]);
     }
 
     #[test]
