@@ -272,6 +272,11 @@ impl Member {
         start.parse().ok().zip(counter.parse().ok())
     }
 
+    /// When its process began, by its own clock. Official members do not tell.
+    pub fn start_ms(&self) -> Option<i64> {
+        self.revision().map(|(start, _)| start)
+    }
+
     /// Applies a report that the member sent about itself: it is UP, and the reported properties replace all earlier
     /// ones. Returns true if another part of the node must learn of the change.
     pub(super) fn accept(&mut self, mut report: Member, now_ms: i64) -> bool {

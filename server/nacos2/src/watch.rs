@@ -114,14 +114,17 @@ impl Watch {
 
     /// Runs until dropped. `present` returns the settings of this node with their changes since the start.
     pub async fn run(&self, present: impl Fn() -> Option<Settings>) {
-        let mut due = HashMap::<String, Instant>::new();
+        // With the start of the member that was looked at, because a restart may fit between two ticks.
+        let mut due = HashMap::<String, (Option<i64>, Instant)>::new();
         loop {
             clock::next_tick(TICK).await;
             due.retain(|address, _| self.members.is_up(address));
             self.differences.lock().retain(|address, _| self.members.is_up(address));
             let listed: Vec<_> = self.members.all().into_iter().map(|member| member.address).collect();
-            for address in self.members.peers().into_iter().map(|peer| peer.address) {
-                if !self.members.is_up(&address) || due.get(&address).is_some_and(|due| *due > Instant::now()) {
+            for peer in self.members.peers() {
+                let (start, address) = (peer.start_ms(), peer.address);
+                let is_known = due.get(&address).is_some_and(|(seen, due)| *seen == start && *due > Instant::now());
+                if is_known || !self.members.is_up(&address) {
                     continue;
                 }
                 let Some(settings) = present() else { return };
@@ -129,10 +132,8 @@ impl Watch {
                 let own = self.own(&settings, &listed);
                 let is_zone_known = self.learn_zone(own, &member).await;
                 let worst = own.differences(&member).await.into_iter().find(|it| it.effect == Effect::Refusal);
-                due.insert(
-                    address.clone(),
-                    Instant::now() + if is_zone_known && worst.is_none() { LATER } else { SOON },
-                );
+                let pause = if is_zone_known && worst.is_none() { LATER } else { SOON };
+                due.insert(address.clone(), (start, Instant::now() + pause));
                 match worst {
                     Some(difference) => self.differences.lock().insert(address, difference.text),
                     None => self.differences.lock().remove(&address),

@@ -45,9 +45,17 @@ fn a_node_that_would_open_or_split_its_cluster_does_not_start() {
         assert!(matches!(check(node), (0, said) if said.contains(why)), "{line}");
     }
 
-    node.flags = [flags, vec![other_key, "-Dtandem.cluster.tolerate=signing-key".to_owned()]].concat();
+    node.flags = [flags.clone(), vec![other_key, "-Dtandem.cluster.tolerate=signing-key".to_owned()]].concat();
     node.start().until_ready();
     member.until("it raises the alarm", |member| member.has_alarm("other_settings"));
+
+    // These restarts are over before the member takes the node for down.
+    let differing = std::mem::replace(&mut node.flags, flags);
+    node.start().until_ready();
+    member.until("it ends the alarm", |member| !member.has_alarm("other_settings"));
+    node.flags = differing;
+    node.start().until_ready();
+    member.until("it raises the alarm again", |member| member.has_alarm("other_settings"));
 }
 
 #[test]
