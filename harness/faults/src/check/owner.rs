@@ -1,4 +1,4 @@
-//! The node that answers for an instance. Every node may show the same wrong list, so a violation names this one.
+//! Finds the owner of an instance. Every node may show the same wrong list, so a violation names the owner.
 
 use tandem_results::history::addresses::client_address;
 use tandem_results::history::{Ownership, Us};
@@ -6,7 +6,7 @@ use tandem_targets::ring::responsible;
 
 use super::history_index::HistoryIndex;
 
-/// The owner of an instance at a time. That of a hash is the owner while all members are up.
+/// The owner of an instance at a time. Ownership by a hash assumes that all members are up.
 pub(super) fn at(history: &HistoryIndex<'_>, instance: u32, time: Us) -> Option<usize> {
     match history.header.ownership? {
         Ownership::Connection => history.holders(instance, time).last().map(|(_, node)| *node),
