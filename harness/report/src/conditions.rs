@@ -4,16 +4,17 @@ use indexmap::IndexSet;
 use tandem_results::experiments::foreign_cpu;
 use tandem_results::experiments::load::{DURABLE, LOST};
 use tandem_results::host::BUSY_SHARE_MAX;
-use tandem_results::{Measurement, Results};
+use tandem_results::{Conformance, Measurement, Results};
 
 use super::format;
+use super::sections::language::{Language, say};
 
 fn foreign_rows(results: &Results) -> impl Iterator<Item = &Measurement> {
     results.measurements.iter().filter(|it| it.experiment == foreign_cpu::NAME)
 }
 
 /// The signs that something else used the machine during a run.
-pub(super) fn disturbances(results: &Results) -> Vec<String> {
+pub(super) fn disturbances(results: &Results, language: Language) -> Vec<String> {
     /// Limit for stolen processor time. Above this share, latencies depend on other virtual machines.
     const STEAL_SHARE_MAX: f64 = 0.05;
     /// Limit for the load per processor before the run. Above this value, the machine was busy.
@@ -21,64 +22,99 @@ pub(super) fn disturbances(results: &Results) -> Vec<String> {
     let run = &results.run;
     let mut warnings = Vec::new();
     if !run.load.generator_kept_up {
-        let lag = run.load.generator_lag_p99_ms.map_or_else(
-            || "by an unknown amount".to_owned(),
-            |lag| format!("{} late at p99", format::value(lag, "ms")),
-        );
-        warnings.push(format!(
+        let lag = match run.load.generator_lag_p99_ms.map(|lag| format::value(lag, "ms")) {
+            Some(lag) => say!(language, "{lag} late at p99", "p99 滞后 {lag}"),
+            None => say!(language, "by an unknown amount", "滞后时间未知"),
+        };
+        warnings.push(say!(
+            language,
             "The load generator fell behind its schedule ({lag}). The load figures say more about this machine than \
-             about the targets."
+             about the targets.",
+            "负载生成器未能按计划发出请求（{lag}）。负载数据更多反映的是本机，而不是被测目标。",
         ));
     }
-    for row in &results.measurements {
-        let lost = row.notes.iter().filter(|it| it.ends_with(LOST));
-        warnings.extend(
-            lost.map(|note| format::one_line(&format!("{} at {}, {note}.", row.experiment, row.target), usize::MAX)),
-        );
+    for Measurement { experiment, target, notes, .. } in &results.measurements {
+        for note in notes.iter().filter(|it| it.ends_with(LOST)) {
+            let warning = say!(
+                language,
+                "{experiment} at {target}, {note}.",
+                "{target} 的 {experiment} 中有请求被计为失败（{note}）。"
+            );
+            warnings.push(format::one_line(&warning, usize::MAX));
+        }
     }
     for row in foreign_rows(results).filter(|it| it.max > foreign_cpu::PERCENT_MAX) {
         let (share, target) = (format::value(row.max, "%"), format::one_line(&row.target, 200));
-        warnings.push(format!("Other processes took {share} of the CPU time in a turn of {target}."));
-    }
-    if run.load.cpu_steal_share > STEAL_SHARE_MAX {
-        warnings.push(format!(
-            "Other virtual machines took {} of the CPU time.",
-            format::percent((run.load.cpu_steal_share * 1000.0) as u64, 1000)
+        warnings.push(say!(
+            language,
+            "Other processes took {share} of the CPU time in a turn of {target}.",
+            "在 {target} 的一轮测量中，其他进程占用了 {share} 的 CPU 时间。",
         ));
     }
-    let cores = format::plural(run.host.cores as u64, "core", "cores");
-    match run.load.cpu_busy_share_before {
-        Some(share) if share > BUSY_SHARE_MAX => warnings.push(format!(
-            "The machine was busy before the run began: {} of {cores} in use.",
-            format::percent((share * 1000.0) as u64, 1000)
-        )),
-        None if run.load.load_average_before / (run.host.cores.max(1) as f64) > LOAD_PER_CORE_MAX => {
-            let load = format::number(run.load.load_average_before);
-            warnings.push(format!("The machine was busy before the run began: load average {load} on {cores}."));
+    if run.load.cpu_steal_share > STEAL_SHARE_MAX {
+        let share = format::percent((run.load.cpu_steal_share * 1000.0) as u64, 1000);
+        warnings.push(say!(
+            language,
+            "Other virtual machines took {share} of the CPU time.",
+            "其他虚拟机占用了 {share} 的 CPU 时间。",
+        ));
+    }
+    let (count, cores) = (run.host.cores, format::plural(run.host.cores as u64, "core", "cores"));
+    let busy = match run.load.cpu_busy_share_before {
+        Some(share) if share > BUSY_SHARE_MAX => {
+            let share = format::percent((share * 1000.0) as u64, 1000);
+            Some(say!(language, "{share} of {cores} in use", "{count} 个核的使用率为 {share}"))
         }
-        _ => {}
+        None if run.load.load_average_before / (count.max(1) as f64) > LOAD_PER_CORE_MAX => {
+            let load = format::number(run.load.load_average_before);
+            Some(say!(language, "load average {load} on {cores}", "{count} 个核的平均负载为 {load}"))
+        }
+        _ => None,
+    };
+    if let Some(busy) = busy {
+        warnings.push(say!(
+            language,
+            "The machine was busy before the run began: {busy}.",
+            "运行开始前机器已处于繁忙状态：{busy}。"
+        ));
     }
     warnings
 }
 
 /// Warnings that limit the value of all figures, for the first lines of a report.
-pub(super) fn warnings(results: &Results) -> Vec<String> {
-    let (run, mut warnings) = (&results.run, disturbances(results));
+pub(super) fn warnings(results: &Results, language: Language) -> Vec<String> {
+    let (run, mut warnings) = (&results.run, disturbances(results, language));
     let has_jvm = results.targets.iter().any(|it| it.nodes.iter().all(|node| node.kind == "nacos"));
     let cold: IndexSet<&str> = results.measurements.iter().filter(|it| it.not_warm).map(|it| &*it.target).collect();
     if run.profile == "quick" && has_jvm && results.measurements.iter().any(|it| it.unit == "1/s") {
-        warnings.push("The profile quick measures cold JVMs. Compare throughput with --profile full.".to_owned());
+        warnings.push(say!(
+            language,
+            "The profile quick measures cold JVMs. Compare throughput with --profile full.",
+            "quick 方案测量的是未预热的 JVM。请用 --profile full 比较吞吐量。",
+        ));
     } else if !cold.is_empty() && results.targets.len() > 1 {
-        let targets = format::one_line(&Vec::from_iter(cold).join(", "), usize::MAX);
-        warnings.push(format!("Load that is marked \"not warm\" had no steady rate, and has no ratio: {targets}."));
+        let targets = format::one_line(&language.list(&Vec::from_iter(cold)), usize::MAX);
+        warnings.push(say!(
+            language,
+            "Load that is marked \"not warm\" had no steady rate, and has no ratio: {targets}.",
+            "标有“not warm”的负载没有达到稳定的速率，因此没有比值：{targets}。",
+        ));
     }
-    if let Some(conformance) = &results.conformance
-        && conformance.reference.starts_with("recordings")
+    if let Some(Conformance { reference, .. }) = &results.conformance
+        && reference.starts_with("recordings")
     {
-        warnings.push(format!("Responses were compared with {}, not with a live reference.", conformance.reference));
+        warnings.push(say!(
+            language,
+            "Responses were compared with {reference}, not with a live reference.",
+            "响应是与录制结果（{reference}）比较的，而不是与运行中的 Nacos 比较。",
+        ));
     }
     if results.conformance.as_ref().is_some_and(|conformance| conformance.summary != conformance.counted()) {
-        warnings.push("The summary in results.json disagrees with its own cases; the cases are counted here.".into());
+        warnings.push(say!(
+            language,
+            "The summary in results.json disagrees with its own cases; the cases are counted here.",
+            "results.json 中的汇总与其用例不一致；此处按用例计数。",
+        ));
     }
     warnings
 }

@@ -40,6 +40,9 @@ pub(crate) struct Translation {
     pub(crate) tag: &'static str,
     pub(crate) name: &'static str,
     pub(crate) title: String,
+    /// The word before each warning, and the warnings of the page in this language.
+    pub(crate) warning_label: &'static str,
+    pub(crate) warnings: Vec<String>,
     pub(crate) blocks: Vec<Block>,
 }
 

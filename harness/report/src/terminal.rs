@@ -10,6 +10,7 @@ use tandem_results::{CaseResult, Conformance, NOT_PLANNED, Outcome, Random, Resu
 use super::figures::{self, Group};
 use super::page::{Block, Cell, Table};
 use super::scaling::{is_in, scalings};
+use super::sections::language::Language;
 use super::sections::{self, counts, measurements, requests, upgrade, verdicts};
 use super::{compatibility, conditions, format, headlines};
 
@@ -30,7 +31,7 @@ pub fn brief(results: &Results, out: &Path) -> String {
     if lines.is_empty() {
         lines.push("Failed: nothing".to_owned());
     }
-    lines.extend(conditions::warnings(results).iter().map(|warning| format!("Warning: {warning}")));
+    lines.extend(conditions::warnings(results, Language::English).iter().map(|warning| format!("Warning: {warning}")));
     let missed = results.skipped.iter().filter(|skipped| skipped.reason != NOT_PLANNED && !skipped.is_failure());
     lines.extend(missed.map(|skipped| format!("Not measured: {}: {}", skipped.what, skipped.reason)));
     lines.push(format!("Report: {} (--verbose prints every figure)", out.join("report.html").display()));
@@ -57,8 +58,10 @@ fn medians_of(groups: &[Group], targets: &[String]) -> Table {
 
 /// Every figure of a run, with its warnings. Start-up and memory are left out of a run of scenarios alone.
 pub fn summary(results: &Results) -> String {
-    let mut blocks: Vec<Block> =
-        conditions::warnings(results).iter().map(|warning| Block::text(&format!("Warning: {warning}"))).collect();
+    let mut blocks: Vec<Block> = conditions::warnings(results, Language::English)
+        .iter()
+        .map(|warning| Block::text(&format!("Warning: {warning}")))
+        .collect();
     blocks.extend(conditions::protocol(results).map(|protocol| Block::text(&protocol)));
     let groups = figures::groups(results);
     let (scalings, scaled) = scalings(results, &groups);

@@ -7,8 +7,8 @@ use super::language::{Language, say};
 use super::{gaps, losses};
 use crate::compatibility::{self, Server};
 use crate::figures::{self, Group};
-use crate::headlines;
 use crate::page::{Block, Cell, Translation};
+use crate::{conditions, headlines};
 
 /// Two measured targets.
 #[derive(Debug, Clone, Copy)]
@@ -72,6 +72,8 @@ pub(crate) fn translations(results: &Results, groups: &[Group]) -> Vec<Translati
         tag: language.pick("en", "zh"),
         name: language.pick("English", "中文"),
         title: say!(language, "{candidate} in place of {reference}", "用 {candidate} 替换 {reference}"),
+        warning_label: language.pick("Warning.", "警告："),
+        warnings: conditions::warnings(results, language),
         blocks: blocks(&question, groups, language),
     };
     [Language::English, Language::Chinese].map(translation).into()

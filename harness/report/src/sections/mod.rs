@@ -25,6 +25,7 @@ pub(crate) mod verdicts;
 
 use tandem_results::Results;
 
+use self::language::Language;
 use super::page::{Cell, Page, Section};
 use super::{Comparison, conditions, figures, format, headlines, plot};
 
@@ -50,7 +51,7 @@ pub(crate) fn report(results: &Results, comparison: Option<&Comparison>) -> anyh
     Ok(Page {
         title: headlines::title(results),
         subtitle: format!("{}, {}, {}", run.profile, format::moment(&run.started_at), format::seconds(run.duration_s)),
-        warnings: conditions::warnings(results),
+        warnings: conditions::warnings(results, Language::English),
         first_page: decision::translations(results, &groups),
         sections,
         level: results.conformance.as_ref().map(|conformance| conformance.level).unwrap_or_default(),

@@ -12,6 +12,7 @@ use super::pages::{page, report_of};
 use crate::conditions;
 use crate::page::{Block, Cell, Page, Section, Table, Tone, anchor};
 use crate::sections::faults;
+use crate::sections::language::Language;
 
 const FIGURES: &str = "Times count from the first fault on, and each is the longest of its run. Publishes are paused while a node \
     without a fault acknowledges none; where all nodes have one, while no node does. An instance is dead once its client has \
@@ -79,7 +80,9 @@ impl<'a> Matrix<'a> {
     fn findings(&self, scenario: &'a str, target: &'a str) -> Vec<(Played<'a>, &'a FaultCheck)> {
         let mut by_check = IndexMap::<&str, Vec<_>>::new();
         for played in self.repetitions(scenario, target) {
-            for check in played.violated().filter(|_| conditions::disturbances(played.results).is_empty()) {
+            for check in
+                played.violated().filter(|_| conditions::disturbances(played.results, Language::English).is_empty())
+            {
                 by_check.entry(&check.check).or_default().push((played, check));
             }
         }

@@ -24,6 +24,7 @@ use tandem_results::quoted;
 use tandem_results::{Level, Results};
 
 use self::split::Site;
+use super::sections::language::Language;
 use super::{conditions, sections, store};
 
 /// Folder of the published runs.
@@ -90,14 +91,18 @@ fn free_id(results: &Results, dir: &Path) -> String {
 
 /// The reasons why the figures of a run are weak or cannot be repeated.
 pub fn reservations(results: &Results) -> Vec<String> {
-    conditions::warnings(results).into_iter().chain(unidentified(results)).collect()
+    conditions::warnings(results, Language::English).into_iter().chain(unidentified(results)).collect()
 }
 
 /// Those of the [`reservations`] that make a run unfit to be published. A busy machine does not matter to a run that
 /// measures no time.
 pub fn objections(results: &Results) -> Vec<String> {
     let is_timed = !results.measurements.is_empty() || !results.faults.is_empty();
-    conditions::disturbances(results).into_iter().filter(|_| is_timed).chain(unidentified(results)).collect()
+    conditions::disturbances(results, Language::English)
+        .into_iter()
+        .filter(|_| is_timed)
+        .chain(unidentified(results))
+        .collect()
 }
 
 fn unidentified(results: &Results) -> Option<String> {

@@ -13,6 +13,13 @@ fn first_page(results: &Results) -> String {
     markdown(results).split("\n## ").next().unwrap().to_owned()
 }
 
+/// The HTML of the first page in English and in Chinese.
+fn translations(results: &Results) -> [String; 2] {
+    let page = html(results);
+    let header = page.split("<main>").next().unwrap();
+    [1, 2].map(|part| header.split("class=\"first-page\"").nth(part).unwrap().to_owned())
+}
+
 /// The lines below a heading of the first page.
 fn answer(results: &Results, heading: &str) -> String {
     first_page(results).split(heading).nth(1).unwrap().split("###").next().unwrap().to_owned()
@@ -53,9 +60,19 @@ fn a_listed_loss_is_told_in_both_languages() {
     }
     let stops = Some(Translated { en: "It ends.".into(), zh: "它将停止。".into() });
     conformance.listed.insert("A1".into(), Listed { stops, ..Listed::default() });
-    let page = html(&results);
-    let [english, chinese] =
-        [1, 2].map(|part| page.split("class=\"first-page\"").nth(part).unwrap().split("<main>").next().unwrap());
+    let [english, chinese] = translations(&results);
     assert!(english.contains("It ends.") && chinese.contains("它将停止。") && !chinese.contains("It ends."));
     assert_eq!(english.matches("<li>").count(), chinese.matches("<li>").count());
+}
+
+#[test]
+fn warnings_are_told_in_both_languages() {
+    let mut results = overview();
+    results.run.load.generator_kept_up = false;
+    results.run.load.cpu_steal_share = 0.5;
+    results.run.load.cpu_busy_share_before = Some(0.9);
+    let [english, chinese] = translations(&results);
+    assert_eq!((english.matches("Warning.").count(), chinese.matches("警告：").count()), (3, 3));
+    assert!(english.contains("90 % of 2 cores in use") && chinese.contains("2 个核的使用率为 90 %"), "{chinese}");
+    assert!(!html(&results).split("class=\"first-page\"").next().unwrap().contains("class=\"banner\""));
 }
