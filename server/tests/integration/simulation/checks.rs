@@ -3,7 +3,8 @@
 //! During faults:
 //! - No service is emptied. A node that has shown instances of a service since its start keeps showing some while the
 //!   clients of that service send beats and get answers. Exceptions: the node, alone or together with the former owners,
-//!   owned the service for 30 s without receiving a beat; or it follows such a node.
+//!   owned the service for 30 s without receiving a beat; it took over a list of unhealthy instances, and received no beat
+//!   for 15 s more; or it follows such a node.
 //! - A node that starts and reaches the others does not begin empty.
 //! - Nothing panics.
 //!
@@ -41,6 +42,8 @@ use tandem_server::node::Node;
 
 /// The owner removes an instance after this time without a beat, ms.
 const DELETE_MS: u64 = 30_000;
+/// The owner marks an instance as unhealthy after this time without a beat, ms.
+const UNHEALTHY_MS: u64 = 15_000;
 /// Beats come every 5 s. A client without an answer for this long may be missing, ms.
 const BEAT_GAP_MS: u64 = 12_000;
 /// Events within this time before a check are enough to judge it, ms.
@@ -80,6 +83,16 @@ struct Client {
     untold: bool,
 }
 
+/// A time in which a node owned the first service.
+#[derive(Debug)]
+struct Ownership {
+    node: usize,
+    began: u64,
+    ended: u64,
+    /// The last beat that the node had received by the end.
+    last_beat: Option<u64>,
+}
+
 #[derive(Debug, Default)]
 struct Book {
     clients: Vec<Client>,
@@ -90,8 +103,9 @@ struct Book {
     /// Nodes that have shown the first service, and since when each node considers itself the owner.
     served: HashSet<usize>,
     responsible: HashMap<usize, u64>,
-    /// Owners of the service, each with the start and end of its ownership.
-    were_responsible: Vec<(usize, u64, u64)>,
+    were_responsible: Vec<Ownership>,
+    /// The owners at which all instances were unhealthy when they took over.
+    took_unhealthy: HashSet<usize>,
     /// When a node emptied the service because of missing beats.
     starved: HashMap<usize, u64>,
     violation: Option<Violation>,
@@ -260,6 +274,7 @@ impl Checks {
         let mut book = self.book.lock();
         book.served.remove(&node);
         book.responsible.remove(&node);
+        book.took_unhealthy.remove(&node);
         book.last_beats.retain(|(owner, _), _| *owner != node);
         // Knowledge that only the killed node had is lost.
         for (number, client) in book.clients.iter_mut().enumerate() {
@@ -287,10 +302,21 @@ impl Checks {
     pub(super) fn responsibility(&self, at: usize, node: &Node) {
         let mut book = self.book.lock();
         if node.distro.responsible(&service(0).name) {
+            if !book.responsible.contains_key(&at) && has_only_unhealthy(node) {
+                book.took_unhealthy.insert(at);
+            }
             book.responsible.entry(at).or_insert_with(elapsed_ms);
-        } else if let Some(since) = book.responsible.remove(&at) {
-            book.were_responsible.push((at, since, elapsed_ms()));
+        } else if let Some(began) = book.responsible.remove(&at) {
+            book.took_unhealthy.remove(&at);
+            let last_beat = self.last_beat(&book, at);
+            book.were_responsible.push(Ownership { node: at, began, ended: elapsed_ms(), last_beat });
         }
+    }
+
+    /// When a node last received a beat for the first service, as its owner.
+    fn last_beat(&self, book: &Book, node: usize) -> Option<u64> {
+        let clients = (0..book.clients.len()).step_by(self.services);
+        clients.filter_map(|client| book.last_beats.get(&(node, client)).copied()).max()
     }
 
     /// Checks the first service, whose clients never leave.
@@ -316,11 +342,10 @@ impl Checks {
         if !all_well || self.may_own_by_address {
             return;
         }
-        let got_no_beat = |node: usize| {
-            let silent =
-                |client: usize| book.last_beats.get(&(node, client)).is_none_or(|last| last + DELETE_MS <= now);
-            (0..book.clients.len()).filter(ours).all(silent)
-        };
+        let is_overdue = |last_beat: Option<u64>| last_beat.is_none_or(|last| last + DELETE_MS <= now);
+        let got_no_beat = |node: usize| is_overdue(self.last_beat(&book, node));
+        // In a partition, a former owner may own the service again, and receive beats of which nobody learns.
+        let was_starved = |former: &Ownership| got_no_beat(former.node) || is_overdue(former.last_beat);
         let is_starved = got_no_beat(at);
         let long_responsible = book.responsible.get(&at).is_some_and(|since| {
             // The ring does not change on all nodes at the same time, and each owner tells the next one by its own clock
@@ -329,11 +354,14 @@ impl Checks {
                 let former = book
                     .were_responsible
                     .iter()
-                    .filter(|(node, _, ended)| ended + SETTLING_MS as u64 >= *since && got_no_beat(*node));
-                former.map(|(_, began, _)| *began).min().filter(|began| began < since)
+                    .filter(|former| former.ended + SETTLING_MS as u64 >= *since && was_starved(former));
+                former.map(|former| former.began).min().filter(|began| began < since)
             };
             let began = std::iter::successors(before(since), before).last();
-            since + DELETE_MS <= now || began.is_some_and(|began| began + DELETE_MS <= now + self.skew_ms)
+            // In a partition, the mark is all that a node knows of the beats at the other side.
+            let silent_before = if book.took_unhealthy.contains(&at) { UNHEALTHY_MS } else { 0 };
+            since + DELETE_MS <= now + silent_before
+                || began.is_some_and(|began| began + DELETE_MS <= now + self.skew_ms)
         });
         if long_responsible && is_starved {
             book.starved.insert(at, now);
@@ -447,4 +475,10 @@ fn clients_of(call: &Call) -> Vec<usize> {
         usize::try_from(digits.parse::<i32>().ok()? - FIRST_CLIENT).ok()
     };
     text.split("&port=").skip(1).filter_map(number).collect()
+}
+
+/// Whether a node has instances of the first service, and none of them is healthy.
+fn has_only_unhealthy(node: &Node) -> bool {
+    let instances = shown(node, &service(0));
+    !instances.is_empty() && instances.iter().all(|instance| !instance.healthy)
 }

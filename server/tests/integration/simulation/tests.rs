@@ -121,9 +121,9 @@ fn troubled_ports_of_nacos_2_take_no_setting_of_an_operator_away() {
 #[ignore = "takes long; .ci/nightly runs it"]
 fn rare_worlds_keep_every_promise() {
     for seed in [
-        355, 576, 1846, 1271, 1642, 1030, 1673, 1886, 545, 1509, 1_000_283, 1_000_335, 1_000_647, 2_000_003, 2_000_264,
-        2_001_524, 2_006_238, 10_000_113, 10_000_534, 10_000_698, 10_000_922, 10_001_228, 10_001_246, 10_001_627,
-        11_001_696, 12_001_074, 12_001_622,
+        355, 576, 1846, 1271, 1642, 1030, 1673, 1886, 545, 1509, 8742, 1_000_283, 1_000_335, 1_000_647, 2_000_003,
+        2_000_264, 2_001_524, 2_006_238, 2_008_666, 10_000_113, 10_000_534, 10_000_698, 10_000_922, 10_001_228,
+        10_001_246, 10_001_627, 11_001_696, 12_001_074, 12_001_622, 12_008_035, 12_008_365, 12_008_993,
     ] {
         run(seed, None, false).0.unwrap_or_else(|violation| panic!("{}\n{}", violation.0, replay(seed)));
     }
@@ -179,6 +179,7 @@ caught! {
     lists_kept_from_their_new_owner_are_caught: KeepsToItself from 0,
     judging_services_of_others_is_caught: JudgesOthers from 1,
     judging_copies_of_beats_is_caught: JudgesCopies from 433,
+    an_unhealthy_copy_that_expires_at_the_takeover_is_caught: JudgesCopies from 12_008_035,
     an_ignored_snapshot_is_caught: IgnoresSnapshot from 0,
     a_dropped_retry_is_caught: DropsRetry from 3,
     an_old_connection_that_stays_listed_is_caught: NeverDoubts from 1_000_002,
