@@ -28,6 +28,7 @@ fn a_node_without_settings_serves_this_machine_and_gets_logins_by_one_command() 
     assert_eq!(run(&["--health"]).0, 0);
     let (code, said) = run(&["status"]);
     assert!(code == 0 && said.contains("responds as Nacos 2.3.2") && said.contains("Authentication:  off"), "{said}");
+    assert!(said.contains(&format!("127.0.0.1:{}: up, Tandem, as Nacos 2.3.2", node.port)), "{said}");
 
     let _client = Sdk::connect(&Api { node: &node, token: String::new() }, "shop");
     node.write("POST /v1/ns/instance", "serviceName=web&ip=10.0.0.9&port=80");

@@ -65,7 +65,7 @@ pub(crate) fn routes() -> Vec<Route> {
 
 fn status<'a>(node: &'a Arc<Node>, _: &'a Request) -> Answer<'a> {
     let listed = |member: Member| ListedMember {
-        is_tandem: member.is_tandem(),
+        is_tandem: member.address == node.members.self_address() || member.is_tandem(),
         responds_as: member.responds_as().map(|version| version.to_string()),
         state: member.state,
         address: member.address,
