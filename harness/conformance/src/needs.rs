@@ -7,6 +7,7 @@
 //! | writes anything of one part of the server | it reads that part as a whole |
 //! | imports, clones or deletes several configurations | it is about configurations, in the same area |
 //! | changes a switch, or writes what has no name | it is of the same area, and of the same part or a switch |
+//! | changes a switch | it reads the switches |
 //! | writes a namespace | it names that namespace |
 //! | writes a user, role or permission | always |
 //! | is in its `needs` | always |
@@ -74,16 +75,17 @@ impl<'a> Subject<'a> {
     /// Whether this case relies on what an earlier one has written.
     fn reads_write_of(&self, earlier: &Self) -> bool {
         let is_of_area = self.case.area == earlier.case.area;
+        let is_of_path = self.case.path == earlier.case.path;
         match earlier.part {
             _ if !earlier.writes() => false,
             Part::Users => !earlier.case.path.ends_with("login"),
             _ if self.case.method == GRPC || earlier.case.method == GRPC => false,
-            _ if is_global(earlier.case) => is_of_area,
+            _ if is_global(earlier.case) => is_of_area || is_of_path && self.case.is_read(),
             Part::Namespaces => self.part == Part::Namespaces || !self.namespaces.is_disjoint(&earlier.namespaces),
             Part::Configurations if self.part == Part::Namespaces => self.case.is_read(),
             part if part != self.part => false,
             _ if self.is_wide || self.names.is_empty() && self.case.is_read() => true,
-            Part::Other => is_of_area && self.case.path == earlier.case.path,
+            Part::Other => is_of_area && is_of_path,
             _ if earlier.is_wide => is_of_area,
             _ => self.shares_object_with(earlier),
         }
@@ -181,5 +183,20 @@ mod tests {
         let of = |id| needs.of(id).iter().map(|case| case.id.as_str()).collect::<Vec<_>>().join(" ");
         assert_eq!(["one", "instances", "services", "new"].map(of), ["a1", "a1 a2", "a1 a2 elsewhere", ""]);
         assert_eq!(of("later"), "new checked");
+    }
+
+    #[test]
+    fn a_read_of_the_switches_needs_their_changes_in_every_area() {
+        let case = |id: &str, method: &str, area: &str| Case {
+            method: method.to_owned(),
+            path: "/nacos/v1/ns/operator/switches".to_owned(),
+            area: area.to_owned(),
+            tags: vec!["mutates-global".to_owned()],
+            ..Case::bare(id)
+        };
+        let cases =
+            [case("first", "PUT", "operator"), case("second", "PUT", "aliases"), case("read", "GET", "aliases")];
+        let needs = Needs::among(&Vec::from_iter(&cases));
+        assert_eq!(["second", "read"].map(|id| needs.of(id).len()), [0, 2]);
     }
 }
