@@ -1,6 +1,7 @@
 //! Fuzz targets (see [`tandem_raft::fuzz`]) for everything in this crate that reads foreign bytes.
 
 use std::io::Cursor;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -94,7 +95,9 @@ fn http(bytes: &[u8]) {
 }
 
 fn http_seeds() -> Vec<Vec<u8>> {
-    let recorded = include_str!("../../compat/recordings/1.4.1/naming-api-observed.jsonl");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/recordings/1.4.1/naming-api-observed.jsonl.gz");
+    let recorded = tandem_text::open_unpacked(&file).and_then(std::io::read_to_string);
+    let recorded = recorded.unwrap_or_else(|error| panic!("cannot read {}: {error}", file.display()));
     let mut seeds: Vec<Vec<u8>> = recorded.lines().filter_map(recorded_request).collect();
     let datum = r#"{"com.alibaba.nacos.naming.iplist.ephemeral.public##DEFAULT_GROUP@@s":{"key":"com.alibaba.nacos.naming.iplist.ephemeral.public##DEFAULT_GROUP@@s","value":{"instanceList":[{"ip":"1.1.1.1","port":80,"weight":1.0,"healthy":true,"enabled":true,"ephemeral":true,"clusterName":"DEFAULT","serviceName":"DEFAULT_GROUP@@s","metadata":{"a":"b"},"lastBeat":1795244586200}]},"timestamp":1}}"#;
     let changes = r#"{"session":"","sequence":1,"services":[{"namespace":"public","name":"DEFAULT_GROUP@@s","put":[],"gone":[{"ip":"1.1.1.1","port":80,"cluster":"DEFAULT","until":1}]}]}"#;

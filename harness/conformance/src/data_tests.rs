@@ -75,8 +75,8 @@ fn answers_recorded_again_are_those_whose_cases_say_why() {
 #[test]
 fn every_recorded_request_is_the_case_s_request() {
     let (cases, _) = both();
-    let file = compat().join("recordings/1.4.1/naming-api-observed.jsonl");
-    let text = std::fs::read_to_string(file).expect("recordings");
+    let file = compat().join("recordings/1.4.1/naming-api-observed.jsonl.gz");
+    let text = tandem_text::open_unpacked(&file).and_then(std::io::read_to_string).expect("recordings");
     let mut seen = 0;
     for line in text.lines() {
         let line: serde_json::Value = serde_json::from_str(line).expect("a line");

@@ -1,6 +1,7 @@
 //! Reads recorded answers of real servers: `compat/recordings/VERSION/*.jsonl`.
 //!
-//! `naming-api-observed.jsonl` is the first recording, made with individual requests (`compat/spec/naming-api.md` §18).
+//! `naming-api-observed.jsonl.gz` is the first recording, made with individual requests
+//! (`compat/spec/naming-api.md` §18). It is packed, because it never changes.
 //! `naming-cases.jsonl` has answers that were recorded with the sequence of the cases. It takes precedence, because
 //! some answers of the first recording depend on its duration. `recorded-with.json` describes the origin of each file.
 
@@ -17,7 +18,7 @@ use super::place::Place;
 
 /// Files in ascending order of precedence.
 const FILES: [&str; 8] = [
-    "naming-api-observed.jsonl",
+    "naming-api-observed.jsonl.gz",
     CASES_FILE,
     "field-cases.jsonl",
     "config-cases.jsonl",
@@ -156,7 +157,9 @@ impl Recordings {
             }
             let described =
                 with.get(file).with_context(|| format!("{} does not describe {file}", with_path.display()))?;
-            let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
+            let text = tandem_text::open_unpacked(&path)
+                .and_then(std::io::read_to_string)
+                .with_context(|| format!("cannot read {}", path.display()))?;
             all.read(file, &text, described).with_context(|| format!("in {}", path.display()))?;
         }
         ensure!(!all.answers.is_empty(), "no recordings in {}", dir.display());
