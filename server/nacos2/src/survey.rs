@@ -15,12 +15,13 @@ use tandem_common::compat::{Behaviour, MEMBER_KEY, Version};
 use tandem_common::peers::transport::PeerHttp;
 use tandem_common::settings::Settings;
 use tandem_common::settings::storage::StorageSettings;
+use tandem_persistent::cluster_id::ClusterId;
 use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::disk::salvage::Salvage;
 use tandem_raft::transport::client::RaftClient;
 
 use crate::distro::data::{Operation, Request};
-use crate::finish::STAGE;
+use crate::finish::{NEW_CLUSTER, STAGE};
 use crate::link::{CALL_MAX, CallError, Links, port_of};
 use crate::questions::Asked;
 
@@ -68,6 +69,8 @@ pub struct Seen {
     pub(crate) zone_s: Option<i32>,
     /// [`STAGE`].
     pub(crate) finish: Option<String>,
+    /// [`NEW_CLUSTER`].
+    pub(crate) new_cluster: Option<ClusterId>,
 }
 
 /// The folder with the groups, and with the version of their cluster.
@@ -115,6 +118,7 @@ pub(crate) async fn ask(settings: &Settings, address: &str) -> Option<Seen> {
             is_ready,
             zone_s: state[ZONE].as_str().and_then(|it| it.parse().ok()),
             finish: state[STAGE].as_str().map(str::to_owned),
+            new_cluster: state[NEW_CLUSTER].as_str().and_then(|id| ClusterId::parse(id.as_bytes())),
         })
     })
 }

@@ -292,3 +292,44 @@ fn all_members_may_die_at_any_stage_and_start_unseen_by_each_other() {
         until_filled(&nodes);
     }
 }
+
+#[test]
+fn a_member_that_has_finished_takes_no_entries_from_a_former_leader() {
+    let Some(server) = MariaDb::start() else { return };
+    let flags = [on_mysql(&server, "former"), vec![STATED.to_owned()]].concat();
+    let mut nodes = std::array::from_fn::<_, 5, _>(|_| Node { flags: flags.clone(), ..Node::new() });
+    start_cluster(&mut nodes);
+    [1, 2].into_iter().for_each(|port| fill(&nodes[0], port));
+    nodes.iter_mut().for_each(Node::kill);
+    let addresses = nodes.each_ref().map(|node| format!("127.0.0.1:{}", node.port));
+    let files = nodes.each_ref().map(|node| node.data().join("protocol/finish.json"));
+    let write_stage = |at: usize, stage: &str| {
+        let peers = Vec::from_iter(addresses.iter().filter(|address| **address != addresses[at]));
+        let progress = json!({"stage": stage, "version": "2.3.2", "peers": peers, "is_first": at == 0});
+        std::fs::write(&files[at], progress.to_string()).unwrap();
+    };
+    write_stage(0, "decided");
+    (1..5).for_each(|at| write_stage(at, "frozen"));
+    let has_finished = |node: &Node| stage(node).as_deref() == Some("finished");
+    nodes[0].start().until("it has finished", has_finished);
+
+    // Without its Raft port, the second member finishes and exits before the first one has sent it an entry.
+    let raft_port = std::net::TcpListener::bind(("127.0.0.1", nodes[1].port - 1000)).unwrap();
+    assert!(nodes[1].refusal().unwrap().contains("is a member of an ordinary cluster now"));
+    drop(raft_port);
+    nodes[0].kill();
+
+    // The others are a majority of the former groups, and stay so while their files are away.
+    for node in &mut nodes[2..] {
+        node.start();
+    }
+    nodes[2..].iter().for_each(Node::until_ready);
+    files[2..].iter().for_each(|file| std::fs::remove_file(file).unwrap());
+    nodes[1].start().until("it has finished", has_finished);
+    std::thread::sleep(Duration::from_secs(3));
+
+    nodes[0].start();
+    (2..5).for_each(|at| write_stage(at, "frozen"));
+    until_finished(&nodes);
+    until_filled(&nodes);
+}

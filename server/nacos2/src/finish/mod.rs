@@ -9,7 +9,7 @@
 //! | asked | the operator runs `tandem-server finish` | nothing changes |
 //! | frozen | all members are asked | it takes no persistent write |
 //! | decided | the first member: all are frozen, and it has all their writes. The others: one has decided | it starts again; the first member does so last |
-//! | finished | at that start. The others wait for the first member | the groups are set aside. The first member has seeded an ordinary cluster from them |
+//! | finished | at that start. The others wait for the first member | the groups are set aside. The first member has seeded an ordinary cluster from them, and the others take its id |
 //!
 //! # Layout
 //! - `progress`: the file; `clients`: the ephemeral instances, across the restart
@@ -29,6 +29,7 @@ use tandem_common::settings::Settings;
 use tandem_common::tasks::{self, Tasks};
 use tandem_common::telemetry::logs::Seldom;
 use tandem_persistent::backup::restore::seed_from_registry;
+use tandem_persistent::cluster_id::ClusterId;
 use tandem_persistent::disk::folder::Folder;
 use tracing::{info, warn};
 
@@ -36,6 +37,9 @@ pub use self::clients::CarriedClients;
 use self::progress::Stage::{self, Asked, Decided, Finished, Frozen};
 pub use self::progress::{Progress, STAGE};
 use crate::{Membership, Stored, survey, watch};
+
+/// The field in the state of a node that has finished with the id of the ordinary cluster.
+pub const NEW_CLUSTER: &str = "tandem_finish_cluster";
 
 /// Time between two looks at the members: until all are asked, and afterwards.
 const ASKED_PERIOD: Duration = Duration::from_secs(1);
@@ -51,12 +55,14 @@ struct Peer {
     address: String,
     responds: bool,
     stage: Option<Stage>,
+    new_cluster: Option<ClusterId>,
 }
 
 async fn ask(settings: &Settings, addresses: Vec<String>) -> Vec<Peer> {
     let ask = async |address: String| {
         let seen = survey::ask(settings, &address).await;
-        Peer { address, responds: seen.is_some(), stage: seen.and_then(|it| Stage::parse(&it.finish?)) }
+        let stage = seen.as_ref().and_then(|it| Stage::parse(it.finish.as_deref()?));
+        Peer { address, responds: seen.is_some(), stage, new_cluster: seen.and_then(|it| it.new_cluster) }
     };
     join_all(addresses.into_iter().map(ask)).await
 }
@@ -153,14 +159,19 @@ pub async fn before_start(settings: &Settings) -> anyhow::Result<()> {
     let Some(mut progress) = Progress::read(home)?.filter(|it| [Frozen, Decided].contains(&it.stage)) else {
         return Ok(());
     };
+    let ordinary = Folder::of_home(home);
     let (is_seed, reminder) = (progress.stage == Decided && progress.is_first, Seldom::every(REMINDER));
     loop {
         let peers = ask(settings, progress.peers.clone()).await;
-        if peers.iter().any(|it| it.stage == Some(Finished)) {
+        if let Some(finished) = peers.iter().find(|it| it.stage == Some(Finished)) {
+            // A former group has the name of the new one. Its leader may still run, and would fill a log without an id.
+            if let Some(cluster) = &finished.new_cluster {
+                ordinary.reserve_for(cluster).with_context(|| format!("cannot make {}", ordinary.path().display()))?;
+            }
             break;
         }
         if is_seed && !peers.iter().any(Peer::runs_as_before) {
-            seed(&groups, &Folder::of_home(home))?;
+            seed(&groups, &ordinary)?;
             break;
         }
         if is_seed || progress.stage == Frozen {

@@ -115,6 +115,16 @@ impl Folder {
         self.note_cluster(&ClusterId::seeded_by(command))
     }
 
+    /// Gives this folder an empty log that only the leaders of that cluster may fill.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn reserve_for(&self, cluster: &ClusterId) -> anyhow::Result<()> {
+        private::folder(&self.0)?;
+        Journal::open(&self.log())?;
+        Ok(self.note_cluster(cluster)?)
+    }
+
     pub(crate) fn note_cluster(&self, id: &ClusterId) -> io::Result<()> {
         private::replace(&self.0.join(CLUSTER), format!("{id}\n").as_bytes())
     }

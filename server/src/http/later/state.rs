@@ -5,6 +5,7 @@ use tandem_cluster::member::{Member, MemberState, TANDEM};
 use tandem_common::limits::CONTENT_BYTES_MAX;
 use tandem_common::settings::storage::StorageSettings;
 use tandem_nacos2::finish;
+use tandem_persistent::disk::folder::Folder;
 
 use super::ADMIN;
 use super::call::Call;
@@ -96,6 +97,9 @@ pub(super) fn state_of(node: &Node) -> Value {
     });
     if let Ok(Some(progress)) = finish::Progress::read(&settings.home) {
         state[finish::STAGE] = progress.stage().into();
+        if let Some(cluster) = Folder::of_home(&settings.home).cluster() {
+            state[finish::NEW_CLUSTER] = cluster.to_string().into();
+        }
     }
     for (name, value) in node.replication.state_fields() {
         state[name] = value.into();
