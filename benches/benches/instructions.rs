@@ -38,7 +38,7 @@ use tokio::net::{TcpListener, TcpStream};
 const TOLERATED: f64 = 1.05;
 /// How often a task is repeated in a short and in a long run.
 const REPETITIONS: [u32; 2] = [20, 60];
-/// Timers and new connections between two nodes can add 5 % to a task, so the least of several equal runs counts.
+/// Timers and new connections between two nodes add to a run, so the least of several equal runs counts.
 const RUNS: usize = 3;
 /// The stored counts, by task.
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/instructions.toml");
@@ -47,9 +47,10 @@ type Program = fn(i32) -> LocalBoxFuture<'static, Outcome<()>>;
 const TASKS: [(&str, Program); 13] = [
     ("register in a service of 10", |times| register(10, times).boxed_local()),
     ("register in a service of 1000", |times| register(1000, times).boxed_local()),
-    ("register in a service of 1000, and replicate", |times| replicate(1000, times).boxed_local()),
-    ("deregister and register in a service of 10, and replicate", |times| come_and_go(10, times).boxed_local()),
-    ("deregister and register in a service of 1000, and replicate", |times| come_and_go(1000, times).boxed_local()),
+    // The starts of two pairs of nodes differ by as much as two replications take.
+    ("replicate 10 registrations in a service of 1000", |times| replicate(1000, 10 * times).boxed_local()),
+    ("replicate 10 that go and come in a service of 10", |times| come_and_go(10, 10 * times).boxed_local()),
+    ("replicate 10 that go and come in a service of 1000", |times| come_and_go(1000, 10 * times).boxed_local()),
     ("beat", |times| beat(times).boxed_local()),
     ("list 1000 instances after a change", |times| list(1000, times, true).boxed_local()),
     ("list 1000 instances again", |times| list(1000, times, false).boxed_local()),
