@@ -40,8 +40,9 @@ const SAMPLE: Duration = Duration::from_millis(500);
 /// Time for the work that follows a response.
 const AFTERMATH: Duration = Duration::from_millis(1_500);
 const START_MEMORY: &str = "start, MiB at most";
-const AUTHENTICATION: [&str; 2] = [
+const AUTHENTICATION: [&str; 3] = [
     "-Dnacos.core.auth.enabled=true",
+    "-Dtandem.auth.allow=default-password",
     "-Dnacos.core.auth.default.token.secret.key=YS1rZXktZm9yLXRoaXMtYmVuY2gtYWxvbmUtYW5kLW5vLW1vcmU=",
 ];
 
