@@ -13,19 +13,52 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 
 use self::load::{content, for_each};
-use self::node::{Cost, Server};
+use self::node::{Cost, Node, Server};
 
 /// Numbers of configurations. There are five times as many instances, in services of ten.
 const SIZES: [usize; 2] = [2_000, 20_000];
 const TIME_MAX: Duration = Duration::from_secs(120);
 const MIB_MAX: u64 = 200;
 const RATIO_MAX: f64 = 12.0;
+/// The time of one comparison varies by a fifth on a shared host, so the median counts.
+const ROUNDS: usize = 3;
+/// Nodes are at rest when they take less than a tenth of a core for this long.
+const REST: Duration = Duration::from_secs(3);
+const RESTS_MAX: usize = 100;
 /// Instances need no heartbeats for a day.
 const METADATA: &str = "zone%3Deast,preserved.heart.beat.timeout%3D86400000,preserved.ip.delete.timeout%3D86400000";
 
+/// Waits for the snapshots that the writes have caused.
+fn until_at_rest(nodes: &[Node]) -> Result<()> {
+    let cpu_time = || nodes.iter().map(Node::cpu_time).sum::<Result<Duration>>();
+    for _ in 0..RESTS_MAX {
+        let before = cpu_time()?;
+        std::thread::sleep(REST);
+        if cpu_time()? - before < REST / 10 {
+            return Ok(());
+        }
+    }
+    bail!("the nodes stay busy without a client")
+}
+
+fn compare(server: &Path, nodes: &[Node], size: usize) -> Result<Cost> {
+    until_at_rest(nodes)?;
+    let folder = tempfile::tempdir()?;
+    let urls = Vec::from_iter(nodes.iter().map(|node| format!("http://127.0.0.1:{}", node.port))).join(",");
+    let mut verify = Command::new(server.with_file_name("tandem"));
+    verify.args(["verify", &urls, "--max-rate", "1000000", "--out"]).arg(folder.path().join("report"));
+    let cost = Cost::of(verify.stderr(Stdio::null()))?;
+    let results = std::fs::read_to_string(folder.path().join("report/results.json"))?;
+    let counts = [format!(" {size} configurations"), format!(" {} ephemeral instances", size * 5)];
+    ensure!(counts.iter().all(|it| results.contains(it)), "not all was compared");
+    println!("{size} configurations and {} instances: {:.1?}, {} MiB\n", size * 5, cost.time, cost.peak_mib);
+    Ok(cost)
+}
+
+/// The median time, and the most memory of any round.
 fn measure(server: &Path, size: usize) -> Result<Cost> {
     let folder = tempfile::tempdir()?;
     let homes = ["first", "second", "third"].map(|name| folder.path().join(name));
@@ -37,15 +70,10 @@ fn measure(server: &Path, size: usize) -> Result<Cost> {
         let instance = format!("serviceName=s{}&ip=10.0.0.{}&port=80&metadata={METADATA}", number / 10, number % 10);
         client.call("POST /v1/ns/instance", &instance).map(drop)
     })?;
-    let urls = Vec::from_iter(nodes.iter().map(|node| format!("http://127.0.0.1:{}", node.port))).join(",");
-    let mut verify = Command::new(server.with_file_name("tandem"));
-    verify.args(["verify", &urls, "--max-rate", "1000000", "--out"]).arg(folder.path().join("report"));
-    let cost = Cost::of(verify.stderr(Stdio::null()))?;
-    let results = std::fs::read_to_string(folder.path().join("report/results.json"))?;
-    let counts = [format!(" {size} configurations"), format!(" {} ephemeral instances", size * 5)];
-    ensure!(counts.iter().all(|it| results.contains(it)), "not all was compared");
-    println!("{size} configurations and {} instances: {:.1?}, {} MiB\n", size * 5, cost.time, cost.peak_mib);
-    Ok(cost)
+    let mut costs: Vec<Cost> = (0..ROUNDS).map(|_| compare(server, &nodes, size)).collect::<Result<_>>()?;
+    costs.sort_by_key(|cost| cost.time);
+    let peak_mib = costs.iter().map(|cost| cost.peak_mib).max().unwrap_or_default();
+    Ok(Cost { time: costs[ROUNDS / 2].time, peak_mib })
 }
 
 fn main() -> Result<()> {
