@@ -131,6 +131,12 @@ impl OwnershipTransfer {
         unsettled || state.offers.get(new_owner).is_some_and(|offers| offers.contains_key(id)) || is_under_way()
     }
 
+    /// Acts as if [`UNDER_WAY`] had passed since the last offer arrived.
+    #[cfg(test)]
+    pub(super) fn forget_arrivals(&self) {
+        self.state.lock().arrived.clear();
+    }
+
     /// Keeps the offers for which `understood` holds, and lists the others for a new check.
     fn keep(&self, understood: impl Fn(&str, Offer) -> bool) {
         let mut state = self.state.lock();

@@ -270,7 +270,9 @@ impl Life {
         panic!("does not settle");
     }
 
+    /// A round of checksums, seconds after the last message. Right after a transfer, nodes would not compare them.
     fn verify(&mut self) {
+        self.world.nodes.iter().for_each(|node| node.distro.ownership_transfer.forget_arrivals());
         for (source, peer) in self.living().flat_map(|one| self.living().map(move |other| (one, other))) {
             let Some(body) = verify::body(&self.world.nodes[source].distro).filter(|_| source != peer) else {
                 continue;
@@ -394,6 +396,20 @@ fn a_removal_survives_a_node_that_missed_it() {
     assert!(life.facts.contains_key(&(0, 1)));
     life.finish();
     assert_eq!(list(&life.world.nodes[new_owner], &id(0)).len(), 1);
+}
+
+#[test]
+fn checksums_restore_a_copy_that_a_late_removal_has_taken_after_a_transfer() {
+    let (mut life, [owner, _, third]) = with_new_owner();
+    let removed_at = life.clock;
+    // The list stays the same, so the copies keep their earlier heartbeat.
+    life.client(owner, 0, 1, true);
+    life.settle();
+    life.run(&Event::Misjudge { node: third, other: owner });
+    life.settle();
+    life.world.nodes[third].distro.removed_at_owner(&id(0), instance(1, 1).key(), removed_at);
+    assert_eq!(list(&life.world.nodes[third], &id(0)).len(), 1);
+    life.finish();
 }
 
 /// For equal copies, only digests are sent.
