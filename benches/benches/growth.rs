@@ -21,7 +21,7 @@ use tandem_client::grpc::{GrpcClient, Message};
 use tandem_database::sql;
 
 use self::load::for_each;
-use self::node::{Client, Node, Server};
+use self::node::{Client, Node, Server, cpu_time};
 
 const FACTOR: usize = 10;
 /// The sizes take turns, because the CPU time of one sample varies by a third on a shared host.
@@ -100,10 +100,6 @@ fn fill(nodes: &[Node], scale: usize) -> Result<()> {
         }
         Ok(())
     })
-}
-
-fn cpu_time(nodes: &[Node]) -> Result<Duration> {
-    nodes.iter().map(Node::cpu_time).sum()
 }
 
 /// The CPU time that the nodes take for one run of a task, ms.

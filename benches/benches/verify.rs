@@ -16,7 +16,7 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 
 use self::load::{content, for_each};
-use self::node::{Cost, Node, Server};
+use self::node::{Cost, Node, Server, cpu_time};
 
 /// Numbers of configurations. There are five times as many instances, in services of ten.
 const SIZES: [usize; 2] = [2_000, 20_000];
@@ -33,11 +33,10 @@ const METADATA: &str = "zone%3Deast,preserved.heart.beat.timeout%3D86400000,pres
 
 /// Waits for the snapshots that the writes have caused.
 fn until_at_rest(nodes: &[Node]) -> Result<()> {
-    let cpu_time = || nodes.iter().map(Node::cpu_time).sum::<Result<Duration>>();
     for _ in 0..RESTS_MAX {
-        let before = cpu_time()?;
+        let before = cpu_time(nodes)?;
         std::thread::sleep(REST);
-        if cpu_time()? - before < REST / 10 {
+        if cpu_time(nodes)? - before < REST / 10 {
             return Ok(());
         }
     }

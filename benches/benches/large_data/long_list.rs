@@ -3,7 +3,7 @@
 use anyhow::Result;
 
 use super::for_each;
-use super::node::{Client, Node, Server};
+use super::node::{Client, Node, Server, cpu_time};
 
 const SIZES: [usize; 2] = [10, 10_000];
 const ROUNDS: usize = 5;
@@ -16,9 +16,8 @@ fn register(client: &mut Client, size: usize, number: usize, version: usize) -> 
 
 /// Written bytes and microseconds of CPU time of all nodes so far.
 fn used(nodes: &[Node]) -> Result<[u64; 2]> {
-    nodes.iter().try_fold([0, 0], |[bytes, time], node| {
-        Ok([bytes + node.written_bytes()?, time + u64::try_from(node.cpu_time()?.as_micros())?])
-    })
+    let bytes = nodes.iter().map(Node::written_bytes).sum::<Result<u64>>()?;
+    Ok([bytes, u64::try_from(cpu_time(nodes)?.as_micros())?])
 }
 
 pub(crate) fn measure(server: Server<'_>) -> Result<()> {

@@ -60,6 +60,11 @@ impl Node {
     }
 }
 
+/// The CPU time of these nodes together.
+pub(crate) fn cpu_time(nodes: &[Node]) -> Result<Duration> {
+    nodes.iter().map(Node::cpu_time).sum()
+}
+
 /// The resources that a command used.
 pub(crate) struct Cost {
     pub(crate) time: Duration,
