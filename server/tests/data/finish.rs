@@ -1,6 +1,7 @@
 //! A cluster that came from Nacos 2.x becomes an ordinary one.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -31,10 +32,18 @@ fn stage(node: &Node) -> Option<String> {
     Some(state["tandem_finish"].as_str()?.to_owned())
 }
 
+fn has_finished(node: &Node) -> bool {
+    stage(node).as_deref() == Some("finished")
+}
+
+fn stage_file(node: &Node) -> PathBuf {
+    node.data().join("protocol/finish.json")
+}
+
 #[track_caller]
 pub(super) fn until_finished(nodes: &[Node]) {
     for node in nodes {
-        node.until("it has finished", |node| stage(node).as_deref() == Some("finished") && node.is_ready());
+        node.until("it has finished", |node| has_finished(node) && node.is_ready());
     }
 }
 
@@ -247,7 +256,7 @@ fn any_member_may_die_at_any_stage() {
         start_cluster(&mut nodes);
         [1, 2].into_iter().for_each(|port| fill(&nodes[1], port));
         nodes.iter().for_each(|node| drop(node.run(&["finish"])));
-        let file = nodes[victim].data().join("protocol/finish.json");
+        let file = stage_file(&nodes[victim]);
         let later = ["frozen", "decided", "finished"].into_iter().skip_while(|it| *it != fatal);
         let has_reached = |text: String| later.clone().any(|stage| text.contains(stage));
         nodes[victim].until(fatal, |_| has_reached(std::fs::read_to_string(&file).unwrap()));
@@ -276,7 +285,7 @@ fn all_members_may_die_at_any_stage_and_start_unseen_by_each_other() {
         start_cluster(&mut nodes);
         [1, 2].into_iter().for_each(|port| fill(&nodes[1], port));
         nodes.iter().for_each(|node| drop(node.run(&["finish"])));
-        let file = nodes[watched].data().join("protocol/finish.json");
+        let file = stage_file(&nodes[watched]);
         let has_reached = |text: String| stages[fatal..].iter().any(|stage| text.contains(stage));
         nodes[watched].until(stages[fatal], |_| has_reached(std::fs::read_to_string(&file).unwrap()));
         nodes.iter_mut().for_each(Node::kill);
@@ -302,7 +311,7 @@ fn a_member_that_has_finished_takes_no_entries_from_a_former_leader() {
     [1, 2].into_iter().for_each(|port| fill(&nodes[0], port));
     nodes.iter_mut().for_each(Node::kill);
     let addresses = nodes.each_ref().map(|node| format!("127.0.0.1:{}", node.port));
-    let files = nodes.each_ref().map(|node| node.data().join("protocol/finish.json"));
+    let files = nodes.each_ref().map(stage_file);
     let write_stage = |at: usize, stage: &str| {
         let peers = Vec::from_iter(addresses.iter().filter(|address| **address != addresses[at]));
         let progress = json!({"stage": stage, "version": "2.3.2", "peers": peers, "is_first": at == 0});
@@ -310,7 +319,6 @@ fn a_member_that_has_finished_takes_no_entries_from_a_former_leader() {
     };
     write_stage(0, "decided");
     (1..5).for_each(|at| write_stage(at, "frozen"));
-    let has_finished = |node: &Node| stage(node).as_deref() == Some("finished");
     nodes[0].start().until("it has finished", has_finished);
 
     // Without its Raft port, the second member finishes and exits before the first one has sent it an entry.
