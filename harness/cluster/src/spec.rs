@@ -464,7 +464,6 @@ impl fmt::Display for Commit {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -585,8 +584,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
-
         #[test]
         fn what_is_printed_reads_back(groups in proptest::collection::vec((1..=GROUP_NODES_MAX, any_kind()), 1..5)) {
             let groups = groups

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use futures::FutureExt;
 use indexmap::IndexSet;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use tandem_naming::changes::{Change, Changes};
 use tandem_naming::model::fingerprint::Fingerprint;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId, ServiceState};
@@ -422,7 +421,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 96, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn any_loss_doubling_and_order_leaves_the_owners_lists(ops in proptest::collection::vec(op(), 1..160)) {

@@ -1,6 +1,5 @@
 use futures::FutureExt as _;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::model::{InstanceId, Origin};
@@ -214,7 +213,7 @@ fn a_part_with_an_invalid_name_changes_nothing() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 128, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 128, failure_persistence: None, ..ProptestConfig::default() })]
 
     /// A step changes a connection, lets time pass at the holder, or sends or delivers a part in any order.
     #[test]

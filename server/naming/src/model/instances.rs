@@ -358,7 +358,6 @@ impl Instances {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -385,8 +384,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
-
         #[test]
         fn a_list_knows_itself_and_its_last_changes(
             steps in prop::collection::vec((0..8u8, 0..6i32, 0..3u8), 1..40),

@@ -1,7 +1,6 @@
 //! Compares the search for an order with stateright's linearizability tester, on small histories.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use stateright::semantics::register::{Register, RegisterOp, RegisterRet};
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 
@@ -69,7 +68,7 @@ fn is_linearizable(calls: &[(usize, Call)]) -> bool {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1_000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 1_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn says_what_stateright_says(processes in prop::collection::vec(prop::collection::vec(
