@@ -327,6 +327,7 @@ impl Clients {
                 tag: context.tag.clone(),
                 recorder: recorder.clone(),
                 count: AtomicU32::new(0),
+                writers: Mutex::default(),
                 spared: Mutex::new(None),
                 seed: context.seed,
             })
@@ -463,6 +464,16 @@ impl Phases<'_> {
         Ok(meter.read(timeline.cluster()))
     }
 
+    /// Whether configurations differ, and only between nodes of other products. These may repair them by a timer, as Nacos
+    /// does every 30 s. A Tandem node gets no such time, neither to serve a configuration nor to tell others of one.
+    async fn awaits_timer_of_others(&self, nodes: &[Node]) -> bool {
+        let has_others = self.shape != Shape::Tandem && !self.scenario.seats_tandem();
+        let Some(configs) = self.clients.configs.as_ref().filter(|_| has_others) else { return false };
+        let parties = configs.parties_to_differences().await;
+        let is_tandem = |party: &usize| nodes.get(*party).is_some_and(|node| node.kind == NodeKind::Tandem);
+        !parties.is_empty() && !parties.iter().any(is_tandem)
+    }
+
     /// The final phase: no client starts or stops. Waits until all nodes show the same instances, at most for the
     /// longest bound of the scenario.
     async fn calm(&self, timeline: &mut Timeline<'_>) -> Result<()> {
@@ -473,12 +484,8 @@ impl Phases<'_> {
         while !all_show(&self.clients.load, &self.clients.observers) && began.elapsed() < limit {
             timeline.pass(Duration::from_millis(100)).await?;
         }
-        // Other products may repair configurations by a timer, as Nacos does every 30 s. Clusters with a Tandem node get no such time.
-        let is_without_tandem = self.shape == Shape::Nacos && !self.scenario.seats_tandem();
-        if let Some(configs) = self.clients.configs.as_ref().filter(|_| is_without_tandem) {
-            while began.elapsed() < limit && !configs.are_equal().await {
-                timeline.pass(Duration::from_secs(1)).await?;
-            }
+        while began.elapsed() < limit && self.awaits_timer_of_others(&timeline.cluster().nodes).await {
+            timeline.pass(Duration::from_secs(1)).await?;
         }
         timeline.pass(LAST_LOOKS).await?;
         if let Some(registers) = &self.clients.registers {

@@ -10,7 +10,7 @@
 //! | another 5xx, unless all nodes are Tandem nodes or the description is too long | indefinite: official nodes do not say whether they committed |
 //! | any other response, or no connection | refused |
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -50,6 +50,8 @@ pub(crate) struct Configs {
     pub(crate) recorder: Arc<Recorder>,
     /// Number of configurations so far.
     pub(crate) count: AtomicU32,
+    /// The node that got the last publish of each configuration.
+    pub(crate) writers: Mutex<BTreeMap<u32, usize>>,
     /// The node that gets no writes at present.
     pub(crate) spared: Mutex<Option<usize>>,
     pub(crate) seed: u64,
@@ -102,16 +104,16 @@ impl Configs {
         join_all(self.servers.iter().map(at)).await;
     }
 
-    /// Whether all nodes serve the same of every configuration. Nothing is recorded.
-    pub(crate) async fn are_equal(&self) -> bool {
-        for config in 0..self.count.load(Ordering::Relaxed) {
+    /// The nodes that have a [part in a difference](parties) of any configuration. Nothing is recorded.
+    pub(crate) async fn parties_to_differences(&self) -> BTreeSet<usize> {
+        let writers = self.writers.lock().clone();
+        let mut nodes = BTreeSet::new();
+        for (config, writer) in writers {
             let reads = join_all(self.servers.iter().map(|server| self.read(server, config))).await;
-            let contents = BTreeSet::from_iter(reads.into_iter().map(|read| read.map(|read| read.content)));
-            if contents.len() > 1 {
-                return false;
-            }
+            let contents = Vec::from_iter(reads.into_iter().map(|read| read.map(|read| read.content)));
+            nodes.extend(parties(&contents, writer));
         }
-        true
+        nodes
     }
 
     /// Records what a database has of every configuration.
@@ -148,6 +150,7 @@ impl Configs {
             (content, false) => api.publish(&id, content),
             (content, true) => api.publish_described(&id, content, &"d".repeat(TOO_LONG)),
         };
+        self.writers.lock().insert(config, *node);
         let answer = send(client, call).await;
         let done = self.recorder.now();
         let outcome = outcome(&answer, self.is_all_tandem || is_invalid);
@@ -179,6 +182,12 @@ impl Configs {
     }
 }
 
+/// The nodes that serve another content than the writer. The writer is then a party too: it may not have told them.
+fn parties<T: PartialEq>(contents: &[T], writer: usize) -> BTreeSet<usize> {
+    let differing = (0..contents.len()).filter(|node| contents.get(*node) != contents.get(writer));
+    differing.flat_map(|node| [node, writer]).collect()
+}
+
 /// What a node serves; `None` if it has no such configuration.
 async fn content(client: &NacosClient, data_id: &str) -> Result<Option<String>, ClientError> {
     match client.config(data_id).await {
@@ -206,6 +215,14 @@ fn outcome(answer: &Result<Reply, ClientError>, errors_are_refusals: bool) -> Ou
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_parties_to_a_difference_are_the_writer_and_those_that_serve_something_else() {
+        assert_eq!(parties(&["new", "new", "new"], 2), BTreeSet::new());
+        assert_eq!(parties(&["new", "old", "new"], 0), BTreeSet::from([0, 1]));
+        assert_eq!(parties(&["new", "old", "new"], 2), BTreeSet::from([1, 2]));
+        assert_eq!(parties(&["new", "old", "old"], 0), BTreeSet::from([0, 1, 2]));
+    }
 
     #[test]
     fn an_error_of_tandem_is_a_refusal_unless_it_says_that_the_outcome_is_unknown() {
