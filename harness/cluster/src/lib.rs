@@ -5,7 +5,7 @@
 //!
 //! - [`spec`]: the grammar; `options`: launch options; [`launch()`]: starts a cluster from both
 //! - `remote`: clusters that run already; `access`: protocol and credentials; `inventory`: reads what a node holds;
-//!   `guest`: removes the harness' data at a cluster that lives on; `users`: whether others use it; `secrets`: keeps passwords of a command line out of all output
+//!   `guest`: removes the harness' data at a cluster that lives on; `users`: whether others use it; `secrets`: keeps passwords and tokens out of all output
 //! - `tandem`, `nacos`, `rnacos`: what a node is, one product each; `former` serves `tandem`, `reference` and `java` serve
 //!   `nacos`
 //! - `nacos2`: what the members of a mixed cluster of Nacos 2.x or 3.x share; `setup`: their time zones and their database

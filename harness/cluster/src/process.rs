@@ -13,6 +13,7 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, wa
 
 use super::procfs;
 use super::seat::Seat;
+use super::secrets::masked_log;
 use crate::guard::Guard;
 use crate::network::Namespace;
 
@@ -182,9 +183,9 @@ pub(crate) fn end_all_blocking(running: &mut [&mut Running]) {
     running.iter_mut().for_each(|process| process.kill());
 }
 
-/// Last lines of a file, for an error message; empty when it cannot be read.
+/// Last lines of a file without their secrets, for an error message; empty when it cannot be read.
 pub fn tail(path: &Path, lines: usize) -> String {
     let text = std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
     let all: Vec<&str> = text.lines().collect();
-    all[all.len().saturating_sub(lines)..].join("\n")
+    masked_log(&all[all.len().saturating_sub(lines)..].join("\n"))
 }

@@ -1,4 +1,4 @@
-//! Takes passwords out of a command line, before a parser, a message or a report can repeat them.
+//! Takes secrets out of a command line or a log, before a parser, a message or a report can repeat them.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -20,6 +20,12 @@ static NEXT_GROUP: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\+([0
 /// The start of each URL in a word that names targets.
 static URL_START: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r"(?i)(^|[,+=x]\s*|^\s+)(url:)?[a-z]+://").ok());
+
+/// What a log may quote of a request: its headers, a secret parameter, or a token alone. The headers go as a whole,
+/// because the operator chooses the name of the one that identifies a member.
+static IN_LOG: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r"(headers=\{)[^}\n]*|((?i:token|password|secret|secret\.?key)=)[^\s&]+|eyJ[A-Za-z0-9._-]{16,}").ok()
+});
 
 /// Removes `USER:PASSWORD@` from the URLs in a command line. Returns the other words, and the users by `HOST[:PORT]`.
 /// The password ends at the last `@` of its URL, so it needs no escaping; `%XX` is decoded.
@@ -78,6 +84,11 @@ pub fn shown(words: impl IntoIterator<Item = OsString>) -> String {
     words.join(" ")
 }
 
+/// Lines of a log for a message or a report.
+pub fn masked_log(lines: &str) -> String {
+    IN_LOG.as_ref().map(|secret| secret.replace_all(lines, "$1$2***").into_owned()).unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -108,6 +119,20 @@ mod tests {
             "2xnacos@1.4.1+tandem http://a:1+nacos@1.4.1 --property db.url=jdbc:mysql://u@h --property=a=b://c@d",
         );
         assert_eq!(take_out(line.clone()), (line, BTreeMap::new()));
+    }
+
+    #[test]
+    fn a_quoted_log_shows_no_secret() {
+        for (logged, quoted) in [
+            ("Request{headers={accessToken=a.b.c, mine=x}, requestId='7'}", "Request{headers={***}, requestId='7'}"),
+            ("Request{headers={accessToken=cut\nnext line", "Request{headers={***\nnext line"),
+            ("GET /v1/ns?accessToken=a.b.c&ip=1 403", "GET /v1/ns?accessToken=***&ip=1 403"),
+            ("jdbc:mysql://h/n?user=u&password=p,w failed", "jdbc:mysql://h/n?user=u&password=*** failed"),
+            ("Bearer eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJuIn0.x-y_z expired", "Bearer *** expired"),
+            ("token.expire.seconds=5 (using password: YES)", "token.expire.seconds=5 (using password: YES)"),
+        ] {
+            assert_eq!(masked_log(logged), quoted);
+        }
     }
 
     #[test]

@@ -17,7 +17,7 @@ use tandem_client::raft::peer_of;
 use tandem_results::LogLine;
 use tandem_results::history::{Event, Recorder, Us, View};
 use tandem_targets::membership::Membership;
-use tandem_targets::{Cluster, Node};
+use tandem_targets::{Cluster, Node, secrets};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -154,7 +154,7 @@ fn view(membership: &Membership, nodes: &[Node]) -> View {
 
 /// The lines of a growth that begin with a time. The others are parts of stack traces.
 fn lines(growth: &Growth, nodes: &[Node]) -> Vec<LogLine> {
-    let text = read(growth).unwrap_or_default();
+    let text = secrets::masked_log(&read(growth).unwrap_or_default());
     let home = growth.file.parent().and_then(Path::parent).unwrap_or(&growth.file).to_string_lossy();
     let line = |line: &str| LogLine {
         at_ms: growth.at as f64 / 1000.0,
@@ -204,5 +204,15 @@ mod tests {
         for line in ["2027-01-06 06:28:05,123 WARN node down", "2027-01-06T06:28:05.123456Z  WARN node down"] {
             assert_eq!(without_time(line), "WARN node down");
         }
+    }
+
+    #[test]
+    fn a_token_that_nacos_logs_is_not_quoted() {
+        let logged = "2027-01-06 06:28:05,123 ERROR request =ConfigPublishRequest{headers={accessToken=eyJ.a.b}}\n";
+        let log = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&log, logged).unwrap();
+        let growth = Growth { at: 0, node: 0, file: log.path().to_owned(), bytes: 0..logged.len() as u64 };
+        let quoted = Vec::from_iter(lines(&growth, &[]).into_iter().map(|line| line.text));
+        assert_eq!(quoted, ["ERROR request =ConfigPublishRequest{headers={***}}"]);
     }
 }
