@@ -18,7 +18,7 @@ use tandem_common::settings::exceptions::Allowance;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_database::transaction::Outcome;
 use tandem_database::{Database, DatabaseError, Statement};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 use tracing::warn;
 
 use super::accounts::Account;
@@ -30,6 +30,8 @@ use super::tables::{self, Parts, Tables};
 const RELOAD_PERIODS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 /// Shortest time between two reads that tokens cause.
 const CATCH_UP_PERIOD: Duration = Duration::from_millis(200);
+/// Longest wait of a request for the rows of its user. SDKs give up after 3 s.
+const USER_READ_MAX: Duration = Duration::from_secs(1);
 /// Maximum number of subjects that are read in parts. Beyond it, the whole tables are read.
 const SUBJECTS_MAX: usize = 2_000;
 
@@ -109,12 +111,13 @@ impl Accounts {
 
     /// A user, if there is one of this name. While the database is away, the last known state counts.
     pub(crate) async fn get(&self, name: &str) -> Option<Arc<Account>> {
-        let is_current = self.is_cached.load(Ordering::Relaxed) && self.known.read().failure.is_none();
+        let is_current = self.is_cached.load(Ordering::Relaxed) && !self.known.read().is_partly_read;
         if is_current || self.database.is_unreachable() {
             return self.in_memory(name);
         }
         // The refresh reports a table that cannot be read.
-        let tables = Tables::read(&self.database, Some(name)).await;
+        let reading = timeout(USER_READ_MAX, Tables::read(&self.database, Some(name)));
+        let Ok(tables) = reading.await else { return self.in_memory(name) };
         let account = self.known.read().account_in(&tables, name)?;
         Some(Arc::new(account.with_expressions(self.has_expressions)))
     }

@@ -29,6 +29,8 @@ pub(crate) struct Known {
     roles: ByName<Role>,
     /// Why the last complete read has failed.
     pub(crate) failure: Option<DatabaseError>,
+    /// Whether that read got some of the tables. The database then responds, and may give the rows of a single user.
+    pub(crate) is_partly_read: bool,
     /// When all entries were last known to be current, seconds since the epoch.
     pub(crate) current_s: i64,
     /// Users that were deleted while this node ran, with the time.
@@ -67,6 +69,7 @@ impl Known {
     /// Takes every table that could be read. Returns whether anything has changed.
     pub(crate) fn take_tables(&mut self, tables: Tables, now_s: i64) -> bool {
         self.failure = tables.failure();
+        self.is_partly_read = self.failure.is_some() && tables.has_any();
         let mut has_changed = false;
         if let Ok(hashes) = tables.hashes {
             has_changed |= self.take_hashes(&names(&self.passwords), hashes, now_s);

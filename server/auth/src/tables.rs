@@ -48,6 +48,11 @@ impl Tables {
         }
     }
 
+    /// Whether any table could be read.
+    pub(crate) fn has_any(&self) -> bool {
+        self.hashes.is_ok() || self.grants.is_ok() || self.roles.is_ok()
+    }
+
     /// The first table that could not be read.
     pub(crate) fn failure(&self) -> Option<DatabaseError> {
         self.hashes.as_ref().err().or(self.grants.as_ref().err()).or(self.roles.as_ref().err()).cloned()

@@ -1,5 +1,6 @@
 //! A node loads all that is stored, whatever its size. What it cannot read raises an alarm, and stops nothing else.
 
+use serde_json::json;
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::postgres::Postgres;
 
@@ -113,4 +114,33 @@ fn revocations_hold_beside_a_large_role_and_while_permissions_cannot_be_read() {
     assert_eq!([second.read("dev", "app"), staying.read("dev", "app")], [None, Some("secret".to_owned())]);
     server.sql("RENAME TABLE nacos.elsewhere TO nacos.permissions");
     node.until("the alarm ends", |node| !node.has_alarm("stale_rights"));
+}
+
+/// A database that hangs fails the refresh in the same way, and a query would then hold up each request.
+#[test]
+fn requests_do_not_ask_a_database_of_which_no_table_of_rights_could_be_read() {
+    const REQUESTS: u32 = 300;
+    let Some(server) = MariaDb::start() else { return };
+    let node = standalone_with([closing(&[PASSWORD]), on_mysql(&server, "nacos")].concat());
+    let admin = Api::admin(&node);
+    admin.register("dev", "web", "10.0.0.1", json!({}));
+    server.sql("USE nacos; RENAME TABLE users TO a, roles TO b, permissions TO c");
+    node.until("the alarm is raised", |node| node.has_alarm("stale_rights"));
+    let status = "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'QUERIES'";
+    let queries = || server.sql(status).parse::<u32>().unwrap();
+    let before = queries();
+    (0..REQUESTS).for_each(|_| assert_eq!(admin.hosts("dev", "web").len(), 1));
+    assert!(queries() - before < REQUESTS);
+}
+
+#[test]
+fn without_the_cache_of_rights_discovery_goes_on_while_the_database_hangs() {
+    let Some(server) = MariaDb::start() else { return };
+    let patient_url = format!("-Ddb.url.0=jdbc:mysql://127.0.0.1:{}/nacos?socketTimeout=600000", server.port);
+    let flags = closing(&[PASSWORD, "-Dnacos.core.auth.caching.enabled=false", &patient_url]);
+    let node = standalone_with([on_mysql(&server, "nacos"), flags].concat());
+    let admin = Api::admin(&node);
+    server.pause(true);
+    admin.register("dev", "web", "10.0.0.1", json!({}));
+    assert_eq!(admin.hosts("dev", "web").len(), 1);
 }
