@@ -11,16 +11,24 @@ use crate::site::matrix::Matrix;
 pub(super) const PAGE: &str = "docs/under-faults.md";
 
 /// The columns, with their headings.
-const TARGETS: [(&str, &str); 3] =
-    [("3xtandem", "Tandem"), ("3xrnacos", "r-nacos"), ("3xnacos@2.3.2/database", "Nacos 2.3.2")];
+const TARGETS: [(&str, &str); 5] = [
+    ("3xtandem", "Tandem"),
+    ("3xrnacos", "r-nacos"),
+    ("3xnacos@2.3.2/database", "Nacos 2.3.2"),
+    ("3xnacos@3.1.0/database", "Nacos 3.1.0"),
+    ("2xnacos@2.3.2+tandem", "Nacos 2.3.2 + Tandem"),
+];
 
-fn table<'a>(corner: &str, rows: impl IntoIterator<Item = (&'a str, [String; 3])>) -> String {
+/// A text for each column.
+type Cells = [String; TARGETS.len()];
+
+fn table<'a>(corner: &str, rows: impl IntoIterator<Item = (&'a str, Cells)>) -> String {
     let rows = rows.into_iter().map(|(label, cells)| [label.to_owned()].into_iter().chain(cells).collect());
     markdown_table(corner, &TARGETS.map(|(_, heading)| heading.to_owned()), rows)
 }
 
 /// These figures of a scenario at each target.
-fn figures<'a>(matrix: &Matrix<'a>, scenario: &'a str, columns: &[Column]) -> [String; 3] {
+fn figures<'a>(matrix: &Matrix<'a>, scenario: &'a str, columns: &[Column]) -> Cells {
     TARGETS.map(|(target, _)| {
         let Some(played) = matrix.newest(scenario, target) else { return format::NONE.to_owned() };
         Vec::from_iter(columns.iter().map(|(_, text)| text(played.fault).unwrap())).join(" / ")

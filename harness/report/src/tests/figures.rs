@@ -184,8 +184,8 @@ fn the_page_of_figures_is_that_of_the_published_runs() {
     let parts = [
         table(overview, &["latency", "burst"]),
         other_latencies(),
-        table(published("calls", "3xtandem"), &["load"]),
-        table(published("calls", "rnacos"), &["load"]),
+        table(published("load", "3xtandem"), &["load"]),
+        table(published("load", "rnacos"), &["load"]),
         request_table(published("requests", "rnacos"), &[&GRPC_REQUESTS[..], &OTHER_REQUESTS].concat()),
         request_table(published("requests", "3xrnacos"), &GRPC_REQUESTS),
         table(published("fleet", "tandem"), &["fleet"]),
@@ -198,7 +198,7 @@ fn the_page_of_figures_is_that_of_the_published_runs() {
 
 #[test]
 fn the_table_of_the_readmes_is_from_one_commit_and_one_heap_size() {
-    let runs = ["overview", "calls"].map(|it| published(it, "3xtandem"));
+    let runs = ["overview", "load"].map(|it| published(it, "3xtandem"));
     let [(commit, heap), other] = runs.map(|Results { run, .. }| {
         (&run.git_commit[..7], run.command.split(' ').skip_while(|it| *it != "--heap").nth(1).unwrap())
     });
