@@ -177,7 +177,9 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
     ("nacos.core.auth.default.token.expire.seconds", Honoured("token lifetime, s [18000]")),
     (
         "nacos.core.auth.caching.enabled",
-        Honoured("cache users and permissions for 15 s; false: read them for every request [true]"),
+        Honoured(
+            "keep users and permissions in memory; false: read them for every request, unless the database takes over 1 s [true]",
+        ),
     ),
     (
         "nacos.core.auth.server.identity.key",
