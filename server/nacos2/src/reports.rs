@@ -27,6 +27,9 @@ use crate::questions::member_headers;
 pub(crate) const REQUEST: &str = "MemberReportRequest";
 /// Time between two reports to a member. They also keep the connection alive.
 const PERIOD: Duration = Duration::from_secs(2);
+/// The same where all owners of addresses are Tandem nodes. A write looks for its owner for 1.5 s, so by then all members
+/// must have noticed that one has stopped.
+const TANDEM_PERIOD: Duration = Duration::from_millis(400);
 /// Timeout of the last one.
 const LAST_MAX: Duration = Duration::from_secs(1);
 const WARNING_PERIOD: Duration = Duration::from_secs(60);
@@ -142,7 +145,8 @@ impl Reporter {
                     members.judge(address, Outcome::Failed);
                 }
             }
-            sleep_until(begun + PERIOD).await;
+            let is_among_tandem = members.owns_by_address() && members.peers().iter().all(Member::is_tandem);
+            sleep_until(begun + if is_among_tandem { TANDEM_PERIOD } else { PERIOD }).await;
         }
     }
 
