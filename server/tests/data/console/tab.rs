@@ -51,6 +51,8 @@ impl Tab {
     }
 
     pub(super) fn end_login(&mut self) -> &mut Self {
+        // The next update of the page shows this banner, which may move a button away from a click that was aimed at it.
+        self.browser.eval("document.getElementById('stale')?.remove()");
         self.browser.call("Network.clearBrowserCookies", json!({}));
         self
     }
