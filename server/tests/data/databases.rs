@@ -9,7 +9,7 @@ use tandem_test_support::mariadb::{MariaDb, key_file};
 use tandem_test_support::postgres::Postgres;
 use tandem_test_support::process::ports;
 
-use super::clients::{Api, Sdk};
+use super::clients::{Api, PASSWORD, Sdk, closing};
 use super::moving::on_mysql;
 use super::node::{Node, standalone_with};
 use super::relay::Relay;
@@ -67,6 +67,18 @@ fn writes_work_again_after_a_stall_and_after_a_restart() {
         node.until("a dump is noticed", |node| !health(node).0);
         assert!(node.is_ready() && !dump.is_finished());
     });
+}
+
+#[test]
+fn without_the_cache_of_rights_discovery_goes_on_while_the_database_hangs() {
+    let Some(server) = MariaDb::start() else { return };
+    let patient_url = url(0, server.port, "socketTimeout=600000");
+    let flags = closing(&[PASSWORD, "-Dnacos.core.auth.caching.enabled=false", &patient_url]);
+    let node = standalone_with([on_mysql(&server, "nacos"), flags].concat());
+    let admin = Api::admin(&node);
+    server.pause(true);
+    admin.register("dev", "web", "10.0.0.1", json!({}));
+    assert_eq!(admin.hosts("dev", "web").len(), 1);
 }
 
 /// Otherwise its commit could pass without the notice that official members need.

@@ -132,15 +132,3 @@ fn requests_do_not_ask_a_database_of_which_no_table_of_rights_could_be_read() {
     (0..REQUESTS).for_each(|_| assert_eq!(admin.hosts("dev", "web").len(), 1));
     assert!(queries() - before < REQUESTS);
 }
-
-#[test]
-fn without_the_cache_of_rights_discovery_goes_on_while_the_database_hangs() {
-    let Some(server) = MariaDb::start() else { return };
-    let patient_url = format!("-Ddb.url.0=jdbc:mysql://127.0.0.1:{}/nacos?socketTimeout=600000", server.port);
-    let flags = closing(&[PASSWORD, "-Dnacos.core.auth.caching.enabled=false", &patient_url]);
-    let node = standalone_with([on_mysql(&server, "nacos"), flags].concat());
-    let admin = Api::admin(&node);
-    server.pause(true);
-    admin.register("dev", "web", "10.0.0.1", json!({}));
-    assert_eq!(admin.hosts("dev", "web").len(), 1);
-}
