@@ -283,6 +283,7 @@ mod tests {
     use super::super::memory::MemoryStore;
     use super::super::message::{AppendKind, AppendRequest, Input};
     use super::super::options::{Options, Timing};
+    use super::super::script::Script;
     use super::super::store::Change;
     use super::super::types::{Configuration, Entry, HardState, Payload};
     use super::*;
@@ -358,24 +359,18 @@ mod tests {
 
     #[test]
     fn a_leader_keeps_slow_followers_and_steps_down_without_any() {
-        let (mut member, store) = newcomer();
-        member.step(0, Input::Timing(Timing::FAST), &store);
-        let (mut pending, silent_from_ms) = (Vec::new(), 10_000);
+        let (member, store) = newcomer();
+        let (mut script, silent_from_ms) = (Script::new(member, store, Timing::FAST), 10_000);
         for now_ms in (0..silent_from_ms + 2_500).step_by(10) {
-            let due: Vec<_> = pending.extract_if(.., |(at_ms, _)| *at_ms <= now_ms).map(|(_, input)| input).collect();
-            for output in due.into_iter().chain([Input::Tick]).flat_map(|input| member.step(now_ms, input, &store)) {
+            for output in script.step(now_ms) {
                 match output {
-                    Output::Persist(ticket, changes) => {
-                        store.write(&changes).unwrap();
-                        pending.push((now_ms, Input::Persisted(ticket)));
-                    }
                     Output::Call { id, request, timeout_ms, .. } if now_ms < silent_from_ms => {
                         let (delay_ms, response) = match request {
                             Request::Vote(_) => (0, Response::Vote { term: 0, granted: true }),
                             _ => (1_200, Response::Append { term: 1, success: true, last_log_index: None }),
                         };
                         let answer = (delay_ms < timeout_ms).then_some(response).ok_or(NoAnswer);
-                        pending.push((now_ms + delay_ms, Input::Answer(id, answer)));
+                        script.at(now_ms + delay_ms, Input::Answer(id, answer));
                     }
                     Output::Abandon(_) => return assert!(now_ms > silent_from_ms, "it stepped down at {now_ms} ms"),
                     _ => {}

@@ -209,11 +209,12 @@ impl Member {
         self.append_configuration(joint, store)
     }
 
+    /// Gives up a change whose peer is silent, or still fetches a snapshot, so that other changes get their turn. That
+    /// peer goes on fetching, and asks again. Probes may take any time, because each attempt begins them anew.
     pub(super) fn tick_change(&mut self, store: &dyn Store) -> Result<(), StoreError> {
         self.write_change(store)?;
-        // The timeout of official leaders. With the short election timeout of Tandem nodes, a new peer on a busy
-        // machine would fail again and again.
         let (now_ms, patience_ms) = (self.now_ms, self.options.timing.call_timeout_ms);
+        let first = self.log.first();
         let voters: Vec<PeerId> = self.log.configuration().voters().cloned().collect();
         let me = self.me.clone();
         let Some(leadership) = self.leadership() else { return Ok(()) };
@@ -222,15 +223,15 @@ impl Member {
         };
         change.due_ms = now_ms + patience_ms;
         let followers = &leadership.followers;
-        let silent = |peer: &&PeerId| {
-            followers.get(*peer).is_none_or(|it| !it.agreed || now_ms.saturating_sub(it.answered_ms) > patience_ms)
-        };
+        let is_silent = |follower: &Progress| now_ms.saturating_sub(follower.answered_ms) >= patience_ms;
+        let lacks_snapshot = |follower: &Progress| !follower.agreed && follower.next < first;
+        let is_late = |peer: &&PeerId| followers.get(*peer).is_none_or(|it| is_silent(it) || lacks_snapshot(it));
         let awaited = if change.adding.is_empty() { &change.peers } else { &change.adding };
-        let Some(silent) = awaited.iter().filter(|peer| **peer != me).find(silent).cloned() else { return Ok(()) };
+        let Some(late) = awaited.iter().filter(|peer| **peer != me).find(is_late).cloned() else { return Ok(()) };
         let token = change.token;
         leadership.change = None;
         leadership.followers.retain(|peer, _| voters.contains(peer));
-        let failed = RaftError::new(RaftError::ECATCHUP, format!("Peer {silent} failed to catch up."));
+        let failed = RaftError::new(RaftError::ECATCHUP, format!("Peer {late} failed to catch up."));
         self.done(token, Err(failed));
         Ok(())
     }
@@ -266,5 +267,61 @@ impl Member {
             self.step_down(self.hard.term, "this node was removed");
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::memory::MemoryStore;
+    use super::super::message::Input;
+    use super::super::options::{Options, Timing};
+    use super::super::script::Script;
+    use super::super::store::Change;
+    use super::super::types::{HardState, SnapshotMeta};
+    use super::*;
+
+    const ASKED_MS: u64 = 10_000;
+
+    /// Asks the only voter, whose snapshot has the first entry, to add a peer. That has the entries up to `its_last`,
+    /// responds after `delay_ms`, and never gets to the end of a snapshot. Returns the outcome, and how long it took.
+    fn add_peer(mut its_last: Index, delay_ms: u64) -> (Result<(), RaftError>, u64) {
+        let [leader, new] = ["h:1", "h:2"].map(|name| PeerId::parse(name).unwrap());
+        let (store, configuration) = (MemoryStore::default(), Configuration::of([leader.clone()]));
+        let snapshot = SnapshotMeta { last_included_index: 1, last_included_term: 1, configuration };
+        let hard = HardState { term: 1, voted_for: None, newcomer: false };
+        store.write(&[Change::HardState(hard), Change::Reset(snapshot)]).unwrap();
+        let member = Member::load(leader, Options::default(), Configuration::default(), 1, 0, &store).unwrap();
+        let mut script = Script::new(member, store, Timing::FAST);
+        script.at(ASKED_MS, Input::ChangePeers(1, MembershipChange::Add(new)));
+        for now_ms in (0..3 * ASKED_MS).step_by(10) {
+            for output in script.step(now_ms) {
+                match output {
+                    Output::Call { id, request: Request::Append(append), timeout_ms, .. } => {
+                        let success = append.prev.index <= its_last;
+                        its_last = append.entries.last().map_or(its_last, |entry| entry.index);
+                        let response = Response::Append { term: append.term, success, last_log_index: Some(its_last) };
+                        let answer = (delay_ms < timeout_ms).then_some(response).ok_or(NoAnswer);
+                        script.at(now_ms + delay_ms.min(timeout_ms), Input::Answer(id, answer));
+                    }
+                    Output::Done(_, outcome) => return (outcome, now_ms - ASKED_MS),
+                    _ => {}
+                }
+            }
+        }
+        panic!("the change has no end");
+    }
+
+    #[test]
+    fn a_peer_on_a_busy_machine_is_added() {
+        for delay_ms in [10, 900, 1_200, 1_600] {
+            assert_eq!(add_peer(1, delay_ms).0, Ok(()), "it responds after {delay_ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_silent_peer_or_its_snapshot_holds_up_other_changes_for_one_timeout() {
+        for (outcome, taken_ms) in [add_peer(1, u64::MAX), add_peer(0, 10)] {
+            assert_eq!((outcome.unwrap_err().code, taken_ms), (RaftError::ECATCHUP, Timing::FAST.call_timeout_ms));
+        }
     }
 }

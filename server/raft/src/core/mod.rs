@@ -9,7 +9,7 @@
 //!   `progress`), `newcomer` (has no log, or lost it), `reads`, `membership`, `plausible` (refuses impossible
 //!   requests), and `log` (what the member knows of its log)
 //! - [`reconcile`]: makes log and snapshot agree after a crash
-//! - `simulation`: members in simulated worlds with faults, for tests
+//! - `simulation`: members in simulated worlds with faults, for tests; `script`: one member in a test
 
 mod election;
 mod follower;
@@ -25,6 +25,8 @@ mod plausible;
 mod progress;
 mod reads;
 pub mod reconcile;
+#[cfg(test)]
+mod script;
 #[cfg(test)]
 mod simulation;
 pub mod store;

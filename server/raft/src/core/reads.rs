@@ -190,7 +190,7 @@ mod tests {
     use super::super::memory::MemoryStore;
     use super::super::message::{AppendKind, Input, MembershipChange};
     use super::super::options::{Options, Timing};
-    use super::super::store::Store as _;
+    use super::super::script::Script;
     use super::*;
 
     #[test]
@@ -199,17 +199,13 @@ mod tests {
         const CHANGE_MS: u64 = READ_MS + 100;
         let peers = [1, 2, 3, 4].map(|number| PeerId::parse(&format!("h:{number}")).unwrap());
         let (store, voters) = (MemoryStore::default(), Configuration::of(peers.clone()));
-        let mut member = Member::load(peers[0].clone(), Options::default(), voters, 1, 0, &store).unwrap();
-        let change = Input::ChangePeers(2, MembershipChange::Remove(peers[3].clone()));
-        let mut pending = vec![(0, Input::Timing(Timing::FAST)), (READ_MS, Input::Read(1)), (CHANGE_MS, change)];
+        let member = Member::load(peers[0].clone(), Options::default(), voters, 1, 0, &store).unwrap();
+        let mut script = Script::new(member, store, Timing::FAST);
+        script.at(READ_MS, Input::Read(1));
+        script.at(CHANGE_MS, Input::ChangePeers(2, MembershipChange::Remove(peers[3].clone())));
         for now_ms in (0..CHANGE_MS + 1_000).step_by(10) {
-            let due: Vec<_> = pending.extract_if(.., |(at_ms, _)| *at_ms <= now_ms).map(|(_, input)| input).collect();
-            for output in due.into_iter().chain([Input::Tick]).flat_map(|input| member.step(now_ms, input, &store)) {
+            for output in script.step(now_ms) {
                 match output {
-                    Output::Persist(ticket, changes) => {
-                        store.write(&changes).unwrap();
-                        pending.push((now_ms, Input::Persisted(ticket)));
-                    }
                     Output::Call { id, to, request, .. } => {
                         let answer = match request {
                             Request::Vote(_) => Ok(Response::Vote { term: 0, granted: true }),
@@ -221,7 +217,7 @@ mod tests {
                             }
                             _ => Ok(Response::Append { term: 1, success: true, last_log_index: None }),
                         };
-                        pending.push((now_ms, Input::Answer(id, answer)));
+                        script.at(now_ms, Input::Answer(id, answer));
                     }
                     Output::Read(_, read) => {
                         return assert!(read.is_ok() && now_ms > CHANGE_MS, "{read:?} at {now_ms} ms");
