@@ -12,6 +12,7 @@
 //! | | official timing | among Tandem nodes |
 //! |---|---|---|
 //! | a follower begins an election without a message of the leader for | 5 to 6 s | 0.75 to 1 s |
+//! | after failed elections, that time grows to | the same | 2 to 2.7 s |
 //! | a leader steps down without answers of a majority for | 4.5 s | 2 s |
 //!
 //! The times are in [`super::options::Timing`]. A follower also begins an election when the process of its leader ends,
@@ -29,9 +30,18 @@ use super::types::{PeerId, Term};
 
 impl Member {
     pub(super) fn rearm_election(&mut self) {
-        let timing = &self.options.timing;
-        let spread = self.rng.random_range(0..timing.election_spread_ms.max(1));
-        self.election_due_ms = self.now_ms + timing.election_ms + spread;
+        let (timing, timeout_ms) = (self.options.timing, self.election_timeout_ms());
+        let spread_ms = timing.election_spread_ms * timeout_ms / timing.election_ms.max(1);
+        self.election_due_ms = self.now_ms + timeout_ms + self.rng.random_range(0..spread_ms.max(1));
+    }
+
+    /// Doubles with each failed election, up to the timeout of other calls. An election waits for two writes, which
+    /// on a slow disk take longer than a short timeout.
+    fn election_timeout_ms(&self) -> u64 {
+        let timing = self.options.timing;
+        let failed = self.leaderless_terms.saturating_sub(1);
+        let grown_ms = timing.election_ms.saturating_mul(2_u64.saturating_pow(failed));
+        grown_ms.min(timing.call_timeout_ms).max(timing.election_ms)
     }
 
     pub(super) fn tick_election(&mut self) {
@@ -90,7 +100,7 @@ impl Member {
         for to in self.voters_but_me() {
             let vote = VoteRequest { from: self.me.clone(), term, last: self.log.last_id(), pre_vote };
             let outgoing = Outgoing { to, sent_ms: self.now_ms, purpose };
-            let (after, timeout_ms) = (self.ticket, self.options.timing.election_ms);
+            let (after, timeout_ms) = (self.ticket, self.election_timeout_ms());
             self.call(outgoing, Request::Vote(vote), after, timeout_ms);
         }
     }
@@ -183,6 +193,7 @@ impl Member {
     fn become_leader(&mut self, store: &dyn Store) -> Result<(), StoreError> {
         self.drop_calls(|_| true);
         self.leader = Some(self.me.clone());
+        self.leaderless_terms = 0;
         self.has_caught_up();
         let next = self.log.last() + 1;
         let leadership = Leadership::new(next, self.voters_but_me(), self.now_ms, &self.options);
@@ -378,6 +389,40 @@ mod tests {
             }
         }
         panic!("it never stepped down");
+    }
+
+    /// Whether the first of these voters comes to lead within 10 s, if each write to a disk takes this long.
+    fn is_elected(voters: u16, timing: Timing, sync_ms: u64) -> bool {
+        let (store, voters) = (MemoryStore::default(), Configuration::of((1..=voters).map(peer)));
+        let member = Member::load(peer(1), Options { timing, ..Options::default() }, voters, 1, 0, &store).unwrap();
+        let mut script = Script::new(member, store, timing);
+        script.sync_ms = sync_ms;
+        (0..10_000).any(|now_ms| {
+            for output in script.step(now_ms) {
+                if let Output::Call { id, request: Request::Vote(vote), timeout_ms, .. } = output {
+                    // The candidate writes its vote before it asks, and the voter before it responds.
+                    let write_ms = if vote.pre_vote { 0 } else { sync_ms };
+                    let answer = (write_ms < timeout_ms).then_some(Response::Vote { term: 0, granted: true });
+                    script.at(now_ms + 2 * write_ms, Input::Answer(id, answer.ok_or(NoAnswer)));
+                }
+            }
+            script.member.status().leader.is_some()
+        })
+    }
+
+    #[test]
+    fn members_with_slow_disks_elect_a_leader() {
+        for sync_ms in [1, 300, 600, 900] {
+            assert!(is_elected(3, Timing::FAST, sync_ms), "a write takes {sync_ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_member_with_a_slow_disk_elects_itself() {
+        let hasty = Timing { election_ms: 10, election_spread_ms: 1, ..Timing::FAST };
+        for sync_ms in [1, 30, 900] {
+            assert!(is_elected(1, hasty, sync_ms), "a write takes {sync_ms} ms");
+        }
     }
 
     #[test]

@@ -25,6 +25,7 @@ impl Member {
             self.leader = Some(from.clone());
         }
         self.leader_heard_ms = self.now_ms;
+        self.leaderless_terms = 0;
         self.rearm_election();
         None
     }

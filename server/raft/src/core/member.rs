@@ -71,6 +71,8 @@ pub struct Member {
     pub(super) leader_heard_ms: u64,
     loaded_ms: u64,
     pub(super) election_due_ms: u64,
+    /// The terms that this member has entered since it last knew a leader.
+    pub(super) leaderless_terms: u32,
     pub(super) calls: BTreeMap<CallId, Outgoing>,
     next_call: CallId,
     /// The number of the last batch of changes, which may still be incomplete.
@@ -129,6 +131,7 @@ impl Member {
             leader_heard_ms: now_ms,
             loaded_ms: now_ms,
             election_due_ms: 0,
+            leaderless_terms: 0,
             calls: BTreeMap::new(),
             // Answers to calls before a restart must not count for calls after it.
             next_call: seed << 20,
@@ -364,6 +367,7 @@ impl Member {
     }
 
     pub(super) fn set_term(&mut self, term: Term, voted_for: Option<PeerId>) {
+        self.leaderless_terms = self.leaderless_terms.saturating_add((term > self.hard.term).into());
         self.hard = HardState { term, voted_for, ..self.hard };
         self.persist(Change::HardState(self.hard.clone()));
         self.term_ticket = self.ticket;

@@ -176,7 +176,7 @@ fn a_forgotten_vote_is_caught() {
 
 #[test]
 fn a_second_vote_is_caught() {
-    is_caught(Some(Flaw::VoteTwice), false, 125);
+    is_caught(Some(Flaw::VoteTwice), false, 430);
 }
 
 #[test]
