@@ -19,7 +19,7 @@ use tandem_common::clock;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_raft::core::PeerId;
-use tandem_raft::core::message::MembershipChange;
+use tandem_raft::core::message::{MembershipChange, Status};
 use tandem_raft::driver::RaftGroup;
 use tandem_raft::transport::cli_client::add_peer;
 use tandem_raft::transport::client::RaftClient;
@@ -56,6 +56,15 @@ pub(super) async fn named_leader(group: &str, client: &RaftClient, me: &PeerId, 
     named.into_iter().find(|leader| leader != me && listed.contains(leader))
 }
 
+/// The voters that the list lacks, if a group without a leader needs them for its majority. A node that still joins
+/// cannot tell: it has the outdated voters of a snapshot.
+fn lost_majority(status: &Status, listed: &[PeerId]) -> Option<String> {
+    let voters = &status.configuration;
+    let gone: Vec<&str> = voters.voters().filter(|it| !listed.contains(it)).map(PeerId::as_str).collect();
+    let lacks_majority = !gone.is_empty() && !voters.is_majority(|voter| listed.contains(voter));
+    (lacks_majority && status.leader.is_none() && !status.is_newcomer).then(|| gone.join(", "))
+}
+
 impl RaftHost {
     /// The leader according to the other members.
     pub(super) async fn leader_elsewhere(&self, raft: &RaftGroup) -> Option<PeerId> {
@@ -70,24 +79,18 @@ impl RaftHost {
 
     /// Why the group of this node's log cannot have a leader among the listed members, if so.
     async fn stranded(&self, raft: &RaftGroup) -> Option<String> {
-        let (status, listed) = (raft.status(), listed(&self.members));
-        let voters = status.leader.is_none().then_some(status.configuration)?;
-        let gone: Vec<&str> = voters.voters().filter(|it| !listed.contains(it)).map(PeerId::as_str).collect();
-        let lacks_majority = !gone.is_empty() && !voters.is_majority(|voter| listed.contains(voter));
-        // A node that joins has the outdated voters of a snapshot until the leader sends it the log.
-        (lacks_majority && self.leader_elsewhere(raft).await.is_none()).then(|| {
-            let gone = gone.join(", ");
-            match self.members.secret() {
-                Some(_) => format!(
-                    "the Raft group has lost its quorum, and persistent data cannot change: the voters {gone} do not \
+        let gone = lost_majority(&raft.status(), &listed(&self.members))?;
+        // A node that was away has outdated voters until the leader sends it the log.
+        self.leader_elsewhere(raft).await.is_none().then(|| match self.members.secret() {
+            Some(_) => format!(
+                "the Raft group has lost its quorum, and persistent data cannot change: the voters {gone} do not \
                      run. Start them, or scale up again (docs/kubernetes.md)"
-                ),
-                None => format!(
-                    "the persistent data belongs to a cluster with {gone} (Raft ports), which the member list lacks, so \
+            ),
+            None => format!(
+                "the persistent data belongs to a cluster with {gone} (Raft ports), which the member list lacks, so \
                      it has no majority. List them again; or, if they are lost or have moved, stop all nodes and run \
                      `tandem-server recover` at one of them (docs/backup.md)"
-                ),
-            }
+            ),
         })
     }
 
@@ -192,5 +195,21 @@ async fn let_go(raft: &RaftGroup, left: &[PeerId], known: &HashSet<PeerId>, leas
         }
         let removed = raft.change_peers(MembershipChange::Remove(peer.clone())).await;
         tracing::info!(group = raft.name(), %peer, ?removed, "removed from the group: it left the member list");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tandem_raft::Configuration;
+
+    use super::*;
+
+    #[test]
+    fn a_node_that_still_joins_does_not_take_the_majority_for_lost() {
+        let [former, listed] = ["former:1", "listed:1"].map(|name| [PeerId::parse(name).unwrap()]);
+        let moved = Status { configuration: Configuration::of(former.clone()), ..Status::default() };
+        assert_eq!(lost_majority(&moved, &listed).as_deref(), Some("former:1"));
+        assert_eq!(lost_majority(&moved, &former), None);
+        assert_eq!(lost_majority(&Status { is_newcomer: true, ..moved }, &listed), None);
     }
 }

@@ -334,7 +334,7 @@ mod tests {
     fn a_group_of_newcomers_begins() {
         let (mut member, store) = newcomer();
         assert!(granted(&mut member, &store, 1, NONE, true) && granted(&mut member, &store, 1, NONE, false));
-        assert!(member.is_newcomer());
+        assert!(member.status().is_newcomer);
     }
 
     /// The pre-votes that a member asks for at this time.
@@ -434,10 +434,10 @@ mod tests {
             assert!(!granted(&mut member, &store, 4, old, pre_vote));
         }
         append(&mut member, &store, 5, NONE, 2, 5);
-        assert!(member.is_newcomer() && !member.may_stand(), "5 are committed, and it has 2");
+        assert!(member.status().is_newcomer && !member.may_stand(), "5 are committed, and it has 2");
         assert!(!granted(&mut member, &store, 6, LogId { term: 5, index: 9 }, true));
         append(&mut member, &store, 6, LogId { term: 5, index: 2 }, 5, 5);
-        assert!(!member.is_newcomer() && member.may_stand());
+        assert!(!member.status().is_newcomer && member.may_stand());
         let (at_five, behind) = (LogId { term: 6, index: 5 }, LogId { term: 5, index: 9 });
         assert!(granted(&mut member, &store, 7, at_five, false) && !granted(&mut member, &store, 8, behind, false));
     }

@@ -294,13 +294,8 @@ impl Member {
             term: self.hard.term,
             leader: self.leader.clone(),
             configuration: self.log.configuration().clone(),
+            is_newcomer: self.hard.newcomer,
         }
-    }
-
-    /// Whether the member started without a log and has not received all committed entries. Such a member votes only
-    /// for members without a log.
-    pub(crate) fn is_newcomer(&self) -> bool {
-        self.hard.newcomer
     }
 
     /// The last entry that is committed, as far as this member knows.

@@ -325,4 +325,7 @@ pub struct Status {
     pub leader: Option<PeerId>,
     /// The newest configuration in the log.
     pub configuration: Configuration,
+    /// Whether the member started without a log and has not received all committed entries. Its configuration may be
+    /// outdated, and it votes only for members without a log.
+    pub is_newcomer: bool,
 }

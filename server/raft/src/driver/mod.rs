@@ -138,7 +138,7 @@ impl RaftGroup {
         let seed = u64::from(rand::random::<u32>());
         let joins = initial.peers.is_empty();
         let member = Member::load(me.clone(), options, initial, seed, 0, &*parts.store)?;
-        if member.is_newcomer() && joins {
+        if member.status().is_newcomer && joins {
             tracing::info!(group, "this member has no log, so it may not vote before a leader has sent it everything");
         }
         let mut machine = parts.machine;
