@@ -24,6 +24,13 @@ export TMPDIR="$out/tmp"
 mkdir "$TMPDIR"
 exec > >(tee --ignore-interrupts "$out/log") 2>&1
 
+# Repeats how the message of the first failed test begins and ends. Backtraces push it out of sight in the log.
+first_failure() {
+  local message
+  message=$(sed -nE '/^---- .* stdout ----$/,$ { /^(stack backtrace:|note: run with|failures:)/q; /./p }' "$out/log" | cut -c -400)
+  if [[ -n $message ]]; then head -n 3 <<<"$message" && tail -n +4 <<<"$message" | tail -n 12; fi
+}
+
 # Lists what tests, scripts and the harness skipped. After a failure, keeps the log, the reports and the histories.
 finish() {
   local status=$? skips kept
@@ -31,6 +38,7 @@ finish() {
   printf '%s\n' "== ${#skips[@]} skipped" "${skips[@]}"
   rm -rf "$TMPDIR"
   if ((status)); then
+    first_failure
     kept=tandem-results/ci-$(date +%Y%m%d-%H%M%S)-$$
     mkdir -p tandem-results && cp -r "$out" "$kept" && echo "== the output is in $kept"
   fi
