@@ -221,6 +221,11 @@ impl Members {
         self.list.read().iter().all(|(address, member)| is_own(address) || member.may_be_tandem())
     }
 
+    /// Whether every other member has reported that it is a Tandem node.
+    pub fn all_are_tandem(&self) -> bool {
+        self.list.read().iter().all(|(address, member)| *address == self.self_address || member.is_tandem())
+    }
+
     /// The members that own services.
     pub fn ring(&self) -> Arc<Ring> {
         Arc::clone(&self.ring.borrow())

@@ -145,7 +145,7 @@ impl Reporter {
                     members.judge(address, Outcome::Failed);
                 }
             }
-            let is_among_tandem = members.owns_by_address() && members.peers().iter().all(Member::is_tandem);
+            let is_among_tandem = members.owns_by_address() && members.all_are_tandem();
             sleep_until(begun + if is_among_tandem { TANDEM_PERIOD } else { PERIOD }).await;
         }
     }

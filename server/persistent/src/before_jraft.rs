@@ -98,7 +98,7 @@ impl BeforeJraft {
                 }
                 logged = blocked;
             }
-            let has_official = !self.members.peers().iter().all(Member::is_tandem);
+            let has_official = !self.members.all_are_tandem();
             tokio::select! {
                 changed = changes.changed() => if changed.is_err() {
                     return;

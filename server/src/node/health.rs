@@ -165,7 +165,7 @@ impl Node {
     fn look(&self, watch: &mut Watch, reminds: bool) {
         let peers = self.members.peers();
         let has_served = self.has_joined.load(Ordering::Relaxed);
-        let settling = SETTLING[usize::from(!has_served || !peers.iter().all(Member::is_tandem))];
+        let settling = SETTLING[usize::from(!has_served || !self.members.all_are_tandem())];
         if let Some(why) = self.members.later_nacos().filter(|_| !has_served) {
             self.tasks.fail(why);
         }
