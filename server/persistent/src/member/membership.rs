@@ -84,12 +84,12 @@ impl RaftHost {
         self.leader_elsewhere(raft).await.is_none().then(|| match self.members.secret() {
             Some(_) => format!(
                 "the Raft group has lost its quorum, and persistent data cannot change: the voters {gone} do not \
-                     run. Start them, or scale up again (docs/kubernetes.md)"
+                 run. Start them, or scale up again (docs/kubernetes.md)"
             ),
             None => format!(
                 "the persistent data belongs to a cluster with {gone} (Raft ports), which the member list lacks, so \
-                     it has no majority. List them again; or, if they are lost or have moved, stop all nodes and run \
-                     `tandem-server recover` at one of them (docs/backup.md)"
+                 it has no majority. List them again; or, if they are lost or have moved, stop all nodes and run \
+                 `tandem-server recover` at one of them (docs/backup.md)"
             ),
         })
     }

@@ -31,7 +31,7 @@ use super::types::{PeerId, Term};
 impl Member {
     pub(super) fn rearm_election(&mut self) {
         let (timing, timeout_ms) = (self.options.timing, self.election_timeout_ms());
-        let spread_ms = timing.election_spread_ms * timeout_ms / timing.election_ms.max(1);
+        let spread_ms = timing.election_spread_ms.saturating_mul(timeout_ms) / timing.election_ms.max(1);
         self.election_due_ms = self.now_ms + timeout_ms + self.rng.random_range(0..spread_ms.max(1));
     }
 
