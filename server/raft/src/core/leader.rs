@@ -208,8 +208,8 @@ impl Member {
     }
 
     fn send_append(&mut self, peer: &PeerId, prev: LogId, entries: Vec<Entry>, kind: AppendKind) {
-        let (now_ms, committed) = (self.now_ms, self.commit);
         let last = prev.index + u64::try_from(entries.len()).unwrap_or_default();
+        let (now_ms, committed) = (self.now_ms, self.commit_for(peer, last));
         let purpose = if kind == AppendKind::Entries { Purpose::Entries { last } } else { Purpose::Probe };
         let (from, term) = (self.me.clone(), self.hard.term);
         let append = AppendRequest { from, term, prev, entries, committed, kind };
@@ -238,10 +238,10 @@ impl Member {
 
     /// Sends a heartbeat. Its answer also confirms waiting reads.
     pub(super) fn heartbeat(&mut self, peer: &PeerId) {
-        let committed = self.commit;
         let Some(next) = self.follower(peer).map(|follower| follower.next) else { return };
         // A compacted entry is sent as 0/0, which every log accepts (compat/spec/jraft.md §5).
         let prev = self.log.term_at(next - 1).map_or(LogId::default(), |term| LogId { term, index: next - 1 });
+        let committed = self.commit_for(peer, prev.index);
         let (round, timeout_ms) = (self.reads.round(), self.options.timing.heartbeat_timeout_ms);
         let (from, term, kind) = (self.me.clone(), self.hard.term, AppendKind::Heartbeat);
         let append = AppendRequest { from, term, prev, entries: Vec::new(), committed, kind };

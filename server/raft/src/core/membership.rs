@@ -3,7 +3,7 @@
 
 use super::member::{Member, Part};
 use super::message::{MembershipChange, NoAnswer, Output, RaftError, Request, Response, Token};
-use super::progress::{Outgoing, Progress, Purpose};
+use super::progress::{Feeding, Outgoing, Progress, Purpose};
 use super::store::{Store, StoreError};
 use super::types::{Configuration, Index, PeerId};
 
@@ -182,6 +182,15 @@ impl Member {
         Ok(true)
     }
 
+    /// The commit index for an append to this peer that ends at `last`. A `newcomer` votes only once it has all that
+    /// was reported to it. One that is being added must be able to vote when the change is written, because a group of
+    /// one then needs it for every election.
+    pub(super) fn commit_for(&self, peer: &PeerId, last: Index) -> Index {
+        let Part::Leader(leadership) = &self.part else { return self.commit };
+        let is_added = |change: &&PeersChange| change.peers.contains(peer) && !self.log.configuration().contains(peer);
+        leadership.change.as_ref().filter(is_added).map_or(self.commit, |change| last.clamp(change.since, self.commit))
+    }
+
     fn go_on_changing(&mut self, store: &dyn Store) -> Result<(), StoreError> {
         self.feed_all(store)?;
         self.write_change(store)
@@ -196,8 +205,9 @@ impl Member {
         let followers = &leadership.followers;
         let Some(change) = leadership.change.as_mut().filter(|change| !change.written) else { return Ok(()) };
         let needed = almost_all.max(change.since);
-        let has_log =
-            |peer: &PeerId| *peer == me || followers.get(peer).is_some_and(|it| it.agreed && it.next > needed);
+        // A snapshot alone does not let a newcomer vote.
+        let is_near = |follower: &Progress| follower.feeding == Feeding::Entries && follower.next > needed;
+        let has_log = |peer: &PeerId| *peer == me || followers.get(peer).is_some_and(is_near);
         change.adding.retain(|peer| !has_log(peer));
         let ready = change.peers.iter().filter(|peer| has_log(peer)).count();
         if !change.adding.is_empty() || ready * 2 <= change.peers.len() {

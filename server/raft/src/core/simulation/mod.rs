@@ -157,6 +157,14 @@ fn simulation_of_seed() {
     assert_eq!(format!("{once:?}"), format!("{again:?}"), "a seed makes one world");
 }
 
+/// In these worlds, the leader steps down while it adds its first peer, which lags behind.
+#[test]
+fn a_group_of_one_elects_a_leader_while_it_grows() {
+    for seed in [1_172, 3_046] {
+        run(seed, None, false).unwrap_or_else(|violation| panic!("seed {seed}: {violation:?}"));
+    }
+}
+
 /// Checks that the flaw is found in one of the worlds from `first` on, that the same world finds it again, and that this
 /// world succeeds without the flaw.
 fn is_caught(flaw: Option<Flaw>, forgets_votes: bool, first: u64) {

@@ -11,7 +11,8 @@ use super::node::{Held, Node, Process, State};
 use super::plan::Plan;
 use crate::core::member::Flaw;
 use crate::core::message::{CallId, Input, NoAnswer, Output, Proposed, RaftError, Request, Response, Role, Token};
-use crate::core::{Configuration, Entry, Index, PeerId, SnapshotMeta, Term};
+use crate::core::store::{Change, Store as _};
+use crate::core::{Configuration, Entry, HardState, Index, PeerId, SnapshotMeta, Term};
 
 /// An event, which happens at a planned time.
 #[derive(Debug)]
@@ -141,6 +142,9 @@ impl World {
             forgets_votes,
         });
         let nodes: Vec<Node> = nodes.collect();
+        for spare in &nodes[plan.voters..] {
+            spare.store.write(&[Change::HardState(HardState { newcomer: true, ..HardState::default() })]).unwrap();
+        }
         let mut world = World {
             plan,
             rng,
