@@ -278,8 +278,8 @@ impl Node {
         let (place, settings, tasks) = (Arc::clone(&self.auth), self.settings.clone(), self.tasks.clone());
         let logouts = Arc::clone(&self.logouts);
         async move {
-            let opened =
-                Auth::open(database, &settings, &tasks).await.context("users and permissions cannot be read")?;
+            let open = || Auth::open(Arc::clone(&database), &settings, &tasks);
+            let opened = database.read_at_start(open).await.context("users and permissions cannot be read")?;
             opened.share_logouts(logouts);
             // The place is still empty, because a node starts once.
             let _ = place.set(opened);
@@ -296,8 +296,8 @@ impl Node {
         let messenger = self.replication.messenger();
         async move {
             if settings.function_mode.is_none() {
-                let started = Configs::start(database, &members, client, &settings, &tasks).await;
-                let started = started.context("the configurations cannot be loaded")?;
+                let start = || Configs::start(Arc::clone(&database), &members, Arc::clone(&client), &settings, &tasks);
+                let started = database.read_at_start(start).await.context("the configurations cannot be loaded")?;
                 messenger.into_iter().for_each(|messenger| started.tell_by(messenger));
                 if let Some(kept) = settings.history_versions {
                     tasks.keep("bound on history", Arc::clone(&started).bound_history(members, kept));

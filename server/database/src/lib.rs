@@ -179,6 +179,20 @@ impl Database {
         }))
     }
 
+    /// Makes a read without which the node cannot start. At a server it is repeated for as long as a start waits for one.
+    ///
+    /// # Errors
+    /// That of the last attempt.
+    pub async fn read_at_start<T, F>(&self, read: impl Fn() -> F) -> Result<T, DatabaseError>
+    where
+        F: Future<Output = Result<T, DatabaseError>>,
+    {
+        match &self.pool {
+            Pool::Embedded(_) => read().await,
+            Pool::Shared(servers) => servers.read_at_start(read).await,
+        }
+    }
+
     /// Writes and reads times at this offset from UTC, in seconds, unless `db.url` names a zone.
     pub fn follow_zone_of_members(&self, offset_s: i32) {
         if let Pool::Shared(servers) = &self.pool {

@@ -135,6 +135,26 @@ fn a_first_attempt_that_outlasts_the_wait_for_the_database_is_not_the_last() {
     node.until_ready();
 }
 
+/// A missing column stands for a pause of the database or of the node, because it lasts until the test ends it.
+#[test]
+fn a_start_repeats_the_reads_that_fail_and_names_the_cause_when_it_gives_up() {
+    let Some(server) = MariaDb::start() else { return };
+    let mut node = standalone_with(on_mysql(&server, "nacos"));
+    node.publish("app", "kept");
+    let flags = node.flags.clone();
+    let waiting = |ms: u32| [flags.clone(), vec![format!("-Ddb.pool.config.connectionTimeout={ms}")]].concat();
+    for (table, column) in [("users", "password"), ("his_config_info", "nid")] {
+        node.kill();
+        server.sql(&format!("ALTER TABLE nacos.{table} RENAME COLUMN {column} TO away"));
+        node.flags = waiting(250);
+        assert!(node.refusal().unwrap().contains(&format!("Unknown column '{column}'")), "{}", node.log());
+        node.flags = waiting(600_000);
+        node.start().until("a read has failed", |node| node.log().contains("tries again to read the database"));
+        server.sql(&format!("ALTER TABLE nacos.{table} RENAME COLUMN away TO {column}"));
+        node.until_serves("app", "kept");
+    }
+}
+
 #[test]
 fn the_second_server_takes_over_with_the_first_user_and_a_named_zone() {
     let Some(first) = MariaDb::start() else { return };

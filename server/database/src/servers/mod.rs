@@ -179,6 +179,25 @@ impl Servers {
         bail!("no database of db.url responds")
     }
 
+    /// See [`Database::read_at_start`](crate::Database::read_at_start).
+    pub(crate) async fn read_at_start<T, F>(&self, read: impl Fn() -> F) -> Result<T, DatabaseError>
+    where
+        F: Future<Output = Result<T, DatabaseError>>,
+    {
+        let (begun, mut has_warned) = (Instant::now(), false);
+        loop {
+            // The attempt's own time does not count: the node may have been paused in it.
+            let is_last = begun.elapsed() >= self.current().limits.wait;
+            match read().await {
+                Err(error) if !is_last && !has_warned => warn!(%error, "this node tries again to read the database"),
+                Err(_) if !is_last => {}
+                outcome => return outcome,
+            }
+            has_warned = true;
+            sleep(RETRY).await;
+        }
+    }
+
     /// The connections to the server in use.
     pub(crate) fn current(&self) -> &Pool {
         &self.all[self.state.lock().0]
