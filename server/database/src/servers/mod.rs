@@ -23,6 +23,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tandem_common::compat::Version;
 use tandem_common::settings::storage::StorageSettings;
+use tandem_common::telemetry::logs::Seldom;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
@@ -184,16 +185,17 @@ impl Servers {
     where
         F: Future<Output = Result<T, DatabaseError>>,
     {
-        let (begun, mut has_warned) = (Instant::now(), false);
+        let (begun, warning) = (Instant::now(), Seldom::every(Duration::MAX));
         loop {
             // The attempt's own time does not count: the node may have been paused in it.
             let is_last = begun.elapsed() >= self.current().limits.wait;
-            match read().await {
-                Err(error) if !is_last && !has_warned => warn!(%error, "this node tries again to read the database"),
-                Err(_) if !is_last => {}
+            let error = match read().await {
+                Err(error) if !is_last => error,
                 outcome => return outcome,
+            };
+            if warning.is_due() {
+                warn!(%error, "this node tries again to read the database");
             }
-            has_warned = true;
             sleep(RETRY).await;
         }
     }

@@ -1,4 +1,4 @@
-//! One member in a test that plays the others.
+//! Test driver for a single member. The test supplies the responses of its peers.
 
 use super::member::Member;
 use super::memory::MemoryStore;
