@@ -23,7 +23,7 @@ use super::runtime::Runtime;
 use super::seat::{DISTRIBUTION_PROPERTIES, Seat, lines};
 use super::spec::{Kind, TargetSpec, is_first_generation};
 use super::tandem::Tandem;
-use super::{Cluster, Node, NodeKind, is_of_jraft, nacos2, remote};
+use super::{Cluster, Node, NodeKind, disclosure, is_of_jraft, nacos2, remote};
 use crate::guard::Guard;
 use crate::nemesis::{self, Clocks};
 use crate::network::{Endpoint, Fabric};
@@ -311,6 +311,7 @@ async fn start(
     begun += with_logs(usable, cluster, &seats).await?;
     cluster.ready = begun.elapsed();
     cluster.cpu_seconds = cluster.cpu_seconds();
+    cluster.wait_for_peer_data(options.progress.as_ref()).await;
     with_logs(cluster.wait_consoles(options.ready_timeout).await, cluster, &seats).await
 }
 
@@ -490,17 +491,22 @@ impl Launcher {
         cluster: &Cluster,
     ) -> anyhow::Result<(Node, Box<dyn Runtime>)> {
         let guard = cluster.guard.as_ref().context("a cluster without a guard cannot start anything")?;
-        let runtime: Box<dyn Runtime> = match (self, &cluster.namespace) {
-            (Self::Image { .. }, _) if options.record => bail!("what containers say to each other cannot be recorded"),
-            (Self::Image { image, contents }, Some(namespace)) => {
-                Box::new(Pod::create(namespace, image, contents, seat, options).await?)
+        let mut node = self.describe(seat, options)?;
+        let runtime: Box<dyn Runtime> = if let Self::Image { image, contents } = self {
+            ensure!(!options.record, "what containers say to each other cannot be recorded");
+            node.settings = Some(disclosure::of_container(&docker::variables(contents, seat, options)?, seat));
+            match &cluster.namespace {
+                Some(namespace) => Box::new(Pod::create(namespace, image, contents, seat, options).await?),
+                None => Box::new(Container::create(image, contents, seat, first_members, options, guard).await?),
             }
-            (Self::Image { image, contents }, None) => {
-                Box::new(Container::create(image, contents, seat, first_members, options, guard).await?)
-            }
-            _ => Box::new(Process::spawn(self.command(seat, options, cluster)?, guard)?),
+        } else {
+            let command = self.command(seat, options, cluster)?;
+            let defaults = if let Self::Nacos(nacos) = self { nacos.official_settings(seat) } else { Vec::new() };
+            node.settings = Some(disclosure::of_process(node.kind, &command, seat, &defaults));
+            Box::new(Process::spawn(command, guard)?)
         };
-        Ok((Node { pid: runtime.pid(), ..self.describe(seat, options)? }, runtime))
+        node.pid = runtime.pid();
+        Ok((node, runtime))
     }
 
     /// The command of a node that is a process.
@@ -589,6 +595,8 @@ impl Launcher {
             version: version.clone(),
             launch,
             artifact,
+            storage: disclosure::storage(kind, version, seat, options),
+            settings: None,
             is_former,
             address: seat.address(),
             context_path: CONTEXT_PATH.to_owned(),

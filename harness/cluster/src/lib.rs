@@ -12,6 +12,7 @@
 //! - `runtime`: where a node runs, implemented by `local`, `docker` and [`kubernetes`]
 //! - `seat`, `ports`, `process`, `ready`, `wait`: shared by all launchers; `reconfigure`: changes to a node after its first
 //!   start; `swap`: the steps of the guide that replace one; `dump`: an operator's data; `hang`: detects starts that never end; `log_mark`: reads the growth of a log
+//! - `disclosure`: the storage and the changed settings of a node, for reports
 //! - `ring`: the member that owns a service; `membership`: the members as a node sees them
 //! - `guard`: releases everything when the harness itself is killed
 //! - [`network`]: a network between the nodes that the harness can break; [`nemesis`]: faults, each with a proof of its
@@ -28,6 +29,7 @@ use tempfile::TempDir;
 
 pub mod access;
 mod control;
+mod disclosure;
 pub mod docker;
 mod dump;
 mod former;
@@ -80,6 +82,7 @@ pub use remote::remote_node;
 pub use runtime::Capability;
 pub use spec::TargetSpec;
 pub use tandem::server_program;
+pub use wait::{DISTRO_LOADED, DISTRO_LOG};
 
 use crate::guard::Guard;
 use crate::network::Fabric;
@@ -145,6 +148,10 @@ pub struct Node {
     pub launch: String,
     /// Exact name of the program: coordinates and hash, image, or path.
     pub artifact: String,
+    /// Where it keeps configurations; empty if that is not known.
+    pub storage: String,
+    /// The settings that the harness gave it; `None` if the harness did not start it.
+    pub settings: Option<Vec<String>>,
     /// Whether the node runs the Tandem server of a former commit, so that it can be upgraded.
     pub is_former: bool,
     /// `host:port` of the HTTP API.
@@ -224,6 +231,8 @@ impl Cluster {
             launch: it.launch.clone(),
             address: it.address.clone(),
             artifact: it.artifact.clone(),
+            storage: it.storage.clone(),
+            settings: it.settings.clone(),
         };
         let ready = self.ready.as_secs_f64() * 1000.0;
         Target {

@@ -7,6 +7,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use tandem_results::host;
 
 use super::java::Java;
 use super::options::LaunchOptions;
@@ -34,14 +35,22 @@ enum Source {
     Distribution(PathBuf),
 }
 
-/// Heap of a node with the configuration service and JRaft, MiB.
-const HEAP_FULL_MB: u32 = 512;
+/// The heap of a cluster node where the machine has no room for the official one, MiB.
+const SMALL_HEAP_MB: u32 = 512;
 
-/// Heap of a node of the naming module alone, MiB.
-const HEAP_NAMING_MB: u32 = 256;
+/// The least memory of a machine on which three nodes get the official heap. A machine with 8 GiB reports a little less.
+const MEMORY_FOR_OFFICIAL_HEAP: u64 = 7 << 30;
+
+/// The flags that `startup.sh` gives every node of a cluster. Without the first one, Java drops the message of an exception
+/// that is thrown often, and answers say `null`.
+const CLUSTER_FLAGS: [&str; 4] =
+    ["-XX:-OmitStackTraceInFastThrow", "-XX:-UseLargePages", "-XX:MetaspaceSize=128m", "-XX:MaxMetaspaceSize=320m"];
 
 /// Every official start script and image raises Tomcat's 8 KiB: clients send metadata in the URL.
 const LARGE_HEADS: &str = "--server.max-http-header-size=524288";
+
+/// The official context path. Parts of Nacos read exactly this spelling of the key.
+const CONTEXT_PATH: &str = "--server.servlet.contextPath=/nacos";
 
 /// Spring Security is on the class path of the naming module of 1.3.0 and would answer every request with 401.
 const WITHOUT_SECURITY: &str = "--spring.autoconfigure.exclude=\
@@ -51,26 +60,21 @@ const WITHOUT_SECURITY: &str = "--spring.autoconfigure.exclude=\
 /// Three nodes that start together on two cores need more than the default of 3 s to open their database.
 const PATIENT_DATABASE: (&str, &str) = ("db.pool.config.connectionTimeout", "30000");
 
-/// Nodes that start together find no peer to load ephemeral data from. By default they try again 30 s later, when the
-/// snapshot of a peer can undo changes of a running benchmark (`compat/spec/reference-targets.md` §11).
-const EARLY_LOAD: (&str, &str) = ("nacos.core.protocol.distro.data.load.retryDelayMs", "500");
+pub(super) const PROPERTIES_2: [(&str, &str); 1] = [PATIENT_DATABASE];
 
-pub(super) const PROPERTIES_2: [(&str, &str); 2] = [PATIENT_DATABASE, EARLY_LOAD];
-
-/// The settings in `conf/application.properties` of the official 3.1.0 distribution for a server without console
-/// (`compat/spec/reference-targets.md` §11).
-pub(super) const PROPERTIES_3: [(&str, &str); 14] = [
-    PATIENT_DATABASE,
-    EARLY_LOAD,
+/// The properties of a 3.x server without console (`compat/spec/reference-targets.md` §11). The first
+/// [`OFFICIAL_PROPERTIES_3`] are those in `conf/application.properties` of the official 3.1.0 distribution.
+pub(super) const PROPERTIES_3: [(&str, &str); 13] = [
     ("nacos.server.contextPath", "/nacos"),
     ("nacos.config.push.maxRetryTime", "50"),
     ("nacos.naming.empty-service.auto-clean", "true"),
     ("server.error.include-message", "ALWAYS"),
     ("nacos.core.auth.system.type", "nacos"),
     ("nacos.core.auth.enabled", "false"),
+    ("nacos.core.auth.caching.enabled", "true"),
+    PATIENT_DATABASE,
     ("nacos.core.auth.admin.enabled", "false"),
     ("nacos.core.auth.console.enabled", "false"),
-    ("nacos.core.auth.caching.enabled", "true"),
     ("nacos.core.auth.server.identity.key", "serverIdentity"),
     ("nacos.core.auth.server.identity.value", "security"),
     (
@@ -78,6 +82,7 @@ pub(super) const PROPERTIES_3: [(&str, &str); 14] = [
         "VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg5MDEyMzQ1Njc4OTAxMjM0NTY3ODk=",
     ),
 ];
+const OFFICIAL_PROPERTIES_3: usize = 7;
 
 /// The error for an unavailable version.
 pub(super) fn unknown(asked: &str) -> anyhow::Error {
@@ -117,7 +122,7 @@ impl Nacos {
             Source::Maven { .. } => "Maven artifacts",
             Source::Distribution(_) => "official distribution",
         };
-        let (heap, official) = (self.heap_mb(seat), official_heap_mb(seat.standalone));
+        let (heap, official) = (heap_mb(seat), official_heap_mb(seat.standalone));
         let heap =
             if heap == official { String::new() } else { format!(", heap {heap} MiB (official default {official})") };
         let quick = if self.is_quick(seat) { ", first compiler only" } else { "" };
@@ -194,8 +199,7 @@ impl Nacos {
             args.push(format!("--server.address={ip}").into());
         }
         if self.version != "1.1.4" {
-            // Parts of Nacos read exactly this spelling of the key.
-            args.push("--server.servlet.contextPath=/nacos".into());
+            args.push(CONTEXT_PATH.into());
         }
         if self.version == "1.3.0" && matches!(self.source, Source::Maven { .. }) {
             args.push(WITHOUT_SECURITY.into());
@@ -203,8 +207,17 @@ impl Nacos {
         CommandLine::new(self.java.program.clone(), args, seat)
     }
 
-    fn heap_mb(&self, seat: &Seat) -> u32 {
-        seat.heap_mb.unwrap_or(if is_naming_only(&self.version) { HEAP_NAMING_MB } else { HEAP_FULL_MB })
+    /// The flags and properties that the official start script and distribution give a node too.
+    pub(crate) fn official_settings(&self, seat: &Seat) -> Vec<String> {
+        let properties: &[(&str, &str)] = match self.version.split('.').next() {
+            Some("1") => &DISTRIBUTION_PROPERTIES,
+            Some("3") => &PROPERTIES_3[..OFFICIAL_PROPERTIES_3],
+            _ => &[],
+        };
+        let mut settings = Vec::from(heap_flags(official_heap_mb(seat.standalone)));
+        settings.extend(CLUSTER_FLAGS.into_iter().chain([LARGE_HEADS, CONTEXT_PATH]).map(str::to_owned));
+        settings.extend(properties.iter().map(|(key, value)| format!("{key}={value}")));
+        settings
     }
 
     /// Whether this node uses the first compiler of Java alone. A node without peers in a cluster never does: it elects
@@ -215,12 +228,9 @@ impl Nacos {
     }
 
     fn jvm_flags(&self, seat: &Seat) -> Vec<String> {
-        let heap = self.heap_mb(seat);
         let home = seat.home.display();
-        let mut flags = vec![
-            format!("-Xms{heap}m"),
-            format!("-Xmx{heap}m"),
-            format!("-Xmn{}m", heap / 2),
+        let mut flags = Vec::from(heap_flags(heap_mb(seat)));
+        flags.extend([
             // The JVM's and Tomcat's temporary files must go with the node's directory, also after SIGKILL.
             "-XX:-UsePerfData".to_owned(),
             format!("-Djava.io.tmpdir={home}/tmp"),
@@ -229,7 +239,7 @@ impl Nacos {
             format!("-Dnacos.home={home}"),
             format!("-Dnacos.logs.path={home}/logs"),
             format!("-Dnacos.server.ip={}", seat.ip),
-        ];
+        ]);
         match self.version.as_str() {
             version if version.starts_with("3.") => flags.push("-Dnacos.deployment.type=server".to_owned()),
             _ => flags.push(format!("-Dserver.port={}", seat.port)),
@@ -241,10 +251,7 @@ impl Nacos {
             flags.push(format!("-Xlog:gc*:file={home}/logs/nacos_gc.log:time,tags:filecount=10,filesize=102400"));
         }
         if !seat.standalone {
-            // Without this flag Java drops the message of an exception that is thrown often, and answers say `null`.
-            flags.push("-XX:-OmitStackTraceInFastThrow".to_owned());
-            let others = ["-XX:-UseLargePages", "-XX:MetaspaceSize=128m", "-XX:MaxMetaspaceSize=320m"];
-            flags.extend(others.map(str::to_owned));
+            flags.extend(CLUSTER_FLAGS.map(str::to_owned));
             if !is_naming_only(&self.version) {
                 flags.push("-DembeddedStorage=true".to_owned());
             }
@@ -256,6 +263,16 @@ impl Nacos {
 /// Heap size that `startup.sh` sets in all versions, MiB.
 fn official_heap_mb(standalone: bool) -> u32 {
     if standalone { 512 } else { 2048 }
+}
+
+/// The heap of a node, MiB: the requested one, or else the official one if this machine has room for it.
+pub(super) fn heap_mb(seat: &Seat) -> u32 {
+    let has_room = host::describe().memory_bytes >= MEMORY_FOR_OFFICIAL_HEAP;
+    seat.heap_mb.unwrap_or(if has_room { official_heap_mb(seat.standalone) } else { SMALL_HEAP_MB })
+}
+
+fn heap_flags(heap_mb: u32) -> [String; 3] {
+    [format!("-Xms{heap_mb}m"), format!("-Xmx{heap_mb}m"), format!("-Xmn{}m", heap_mb / 2)]
 }
 
 /// The file with the tables for MySQL in the jar of the configuration service, and its name before 2.3.
@@ -329,6 +346,7 @@ fn version_in_names(bytes: &[u8]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{NodeKind, disclosure};
 
     #[test]
     fn the_version_of_a_distribution_is_in_its_entry_names() {
@@ -338,15 +356,52 @@ mod tests {
         assert_eq!(version_in_names(b""), None);
     }
 
-    fn command(version: &'static str, standalone: bool) -> String {
+    fn nacos(version: &str) -> Nacos {
         let java = Java { program: "java".into(), version: "17".into(), major: 17 };
-        let artifact = Artifact::of(version).unwrap();
-        let source = Source::Maven { dir: "/cache".into(), artifact };
-        let nacos = Nacos { java, version: version.into(), source, quick_java: false };
+        let source = Source::Maven { dir: "/cache".into(), artifact: Artifact::of(version).unwrap() };
+        Nacos { java, version: version.into(), source, quick_java: false }
+    }
+
+    fn command(version: &'static str, standalone: bool) -> String {
         let ip = ip_for(version).to_owned();
-        let seat = Seat { ip, port: 14_000, home: "/n".into(), standalone, ..Seat::default() };
-        let args = nacos.command(&seat).args;
+        let seat = Seat { ip, port: 14_000, home: "/n".into(), standalone, heap_mb: Some(512), ..Seat::default() };
+        let args = nacos(version).command(&seat).args;
         args.iter().map(|arg| arg.to_str().unwrap()).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The settings that a report lists for a member of a cluster.
+    fn disclosed(version: &str, heap_mb: u32, options: &LaunchOptions) -> Vec<String> {
+        let home = tempfile::tempdir().unwrap();
+        let seat = Seat { ip: "127.0.0.1".into(), home: home.path().into(), heap_mb: Some(heap_mb), ..Seat::default() };
+        let nacos = nacos(version);
+        seat.write(nacos.base_properties(), options).unwrap();
+        disclosure::of_process(NodeKind::Nacos, &nacos.command(&seat), &seat, &nacos.official_settings(&seat))
+    }
+
+    #[test]
+    fn only_what_a_run_needs_differs_from_the_official_settings() {
+        let usual = LaunchOptions::default();
+        assert_eq!(disclosed("1.4.1", 2048, &usual), ["-XX:-UsePerfData", "-DembeddedStorage=true"]);
+        let patient = "db.pool.config.connectionTimeout=30000";
+        assert_eq!(disclosed("2.3.2", 2048, &usual), [patient, "-XX:-UsePerfData", "-DembeddedStorage=true"]);
+    }
+
+    #[test]
+    fn every_changed_setting_is_disclosed_without_its_secret() {
+        let mut options = LaunchOptions::default();
+        options.authenticate();
+        options.properties.insert("nacos.config.push.maxRetryTime".into(), "5".into());
+        let settings = disclosed("3.1.0", 384, &options);
+        for setting in [
+            "-Xmx384m",
+            "nacos.config.push.maxRetryTime=5",
+            "nacos.core.auth.admin.enabled=true",
+            "nacos.core.auth.plugin.nacos.token.secret.key=***",
+            "nacos.core.auth.server.identity.value=***",
+        ] {
+            assert!(settings.iter().any(|listed| listed == setting), "{setting} in {settings:?}");
+        }
+        assert!(!settings.iter().any(|listed| listed.ends_with("admin.enabled=false")), "{settings:?}");
     }
 
     #[test]
@@ -366,7 +421,7 @@ mod tests {
         let alone = command("1.4.1", true);
         assert!(alone.contains("-Dnacos.standalone=true") && !alone.contains("embeddedStorage"));
         let naming = command("1.3.0", false);
-        assert!(naming.contains("-cp /cache/launcher:/cache/lib/* NamingLauncher") && naming.contains("-Xmx256m"));
+        assert!(naming.contains("-cp /cache/launcher:/cache/lib/* NamingLauncher"));
         assert!(naming.contains("SecurityAutoConfiguration,org.springframework"));
         let oldest = command("1.1.4", false);
         assert!(oldest.contains("-Dnacos.server.ip=127.0.0.2") && !oldest.contains("contextPath"));

@@ -97,7 +97,7 @@ pub struct LaunchOptions {
     pub work_dir: Option<PathBuf>,
     /// Mode of one-node targets.
     pub single_mode: Mode,
-    /// Java heap of each node, MiB; by default 512 for 1.4, 256 for naming-only versions.
+    /// Java heap of each node, MiB; by default that of the official start script, if the machine has room for it.
     pub heap_mb: Option<u32>,
     /// Whether Java uses its first compiler alone (`-XX:TieredStopAtLevel=1`). Real Nacos then starts with less than half
     /// the processor time and answers the same, but serves more slowly. For runs that measure no speed; containers

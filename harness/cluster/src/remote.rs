@@ -132,6 +132,8 @@ fn node(url: &str, uri: &Uri, access: &Arc<Access>) -> Result<Node> {
         version: "unknown".to_owned(),
         launch: "already running".to_owned(),
         artifact: url.to_owned(),
+        storage: String::new(),
+        settings: None,
         is_former: false,
         address: address(uri).with_context(|| format!("{url:?} names no host"))?,
         context_path: access.api().context.clone(),

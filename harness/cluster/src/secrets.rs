@@ -84,6 +84,14 @@ pub fn shown(words: impl IntoIterator<Item = OsString>) -> String {
     words.join(" ")
 }
 
+/// A setting of the form `KEY=VALUE` for a report.
+pub(crate) fn masked_setting(setting: &str) -> String {
+    match setting.split_once('=') {
+        Some((key, _)) if SECRET_PROPERTIES.iter().any(|it| key.to_lowercase().contains(it)) => format!("{key}=***"),
+        _ => setting.to_owned(),
+    }
+}
+
 /// Lines of a log for a message or a report.
 pub fn masked_log(lines: &str) -> String {
     IN_LOG.as_ref().map(|secret| secret.replace_all(lines, "$1$2***").into_owned()).unwrap_or_default()

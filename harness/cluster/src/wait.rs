@@ -28,12 +28,37 @@ const ANNOUNCEMENT_LIMIT: Duration = Duration::from_secs(5);
 /// Ends the description of the launch of a node whose start was repeated, so that results and reports show it.
 const STARTED_AGAIN: &str = ", started again after a failed start";
 
+/// A member of Nacos 2.x or 3.x repeats a failed load of its peers' data after 30 s.
+const PEER_DATA_LIMIT: Duration = Duration::from_secs(35);
+
+/// The file name of the Distro log of Nacos 2.x and 3.x.
+pub const DISTRO_LOG: &str = "protocol-distro.log";
+
+/// Marks every line in that log about loading the data of peers.
+const DISTRO_LOADING: &str = "[DISTRO-INIT]";
+
+/// The last of these lines.
+pub const DISTRO_LOADED: &str = "[DISTRO-INIT] load snapshot data success";
+
 /// Lines of output in the error about a node that ended.
 const LAST_LINES: usize = 15;
 
 /// Whether a node is real Nacos of the JRaft generation.
 pub(super) fn has_jraft(node: &Node) -> bool {
     node.kind == NodeKind::Nacos && is_of_jraft(&node.version)
+}
+
+/// Whether the latest start of a node has loaded the data of a peer.
+fn has_loaded_peer_data(node: &Node) -> bool {
+    let Some(Ok(log)) = node.logs.as_ref().map(|logs| std::fs::read(logs.join(DISTRO_LOG))) else { return false };
+    let log = String::from_utf8_lossy(&log);
+    log.lines().rfind(|line| line.contains(DISTRO_LOADING)).is_some_and(|line| line.contains(DISTRO_LOADED))
+}
+
+/// The line of a node's output that best explains its end: the root of Java's chain of exceptions, or else the last line.
+fn cause_of_end(output: &str) -> &str {
+    let root_cause = output.lines().rev().find_map(|line| line.strip_prefix("Caused by: "));
+    root_cause.or_else(|| output.lines().rfind(|line| !line.trim().is_empty())).unwrap_or("it printed nothing")
 }
 
 /// The error of a cluster whose nodes all run, but did not become usable in time.
@@ -184,7 +209,8 @@ impl Cluster {
     fn has_ended<T>(&self, i: usize, how: &str, output: &str) -> anyhow::Result<T> {
         let lines: Vec<&str> = output.lines().collect();
         let said = masked_log(&lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"));
-        bail!("{} at {} ended by itself ({how}):\n{said}", self.target, self.node(i)?.address)
+        let cause = masked_log(cause_of_end(output));
+        bail!("{} at {} ended by itself ({how}): {cause}\n{said}", self.target, self.node(i)?.address)
     }
 
     /// A node that should run and has ended: its position, how it ended, and its output.
@@ -212,6 +238,19 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Waits until the members of Nacos 2.x and 3.x have loaded the ephemeral data of a peer. They report ready before that,
+    /// and a late load overwrites newer registrations (`compat/spec/reference-targets.md` §11). Where the harness cannot
+    /// read a member's log, it waits until the member must have repeated its load.
+    pub async fn wait_for_peer_data(&self, progress: &dyn Progress) {
+        let has_peers = self.nodes.len() > 1;
+        let loads_late = |node: &&Node| has_peers && node.kind == NodeKind::Nacos && node.serves_grpc();
+        let begun = Instant::now();
+        while !self.nodes.iter().filter(loads_late).all(has_loaded_peer_data) && begun.elapsed() < PEER_DATA_LIMIT {
+            progress.status(&format!("{}: waiting until every node has loaded the data of its peers", self.target));
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
     }
 
     /// Waits until the consoles of official nodes listen, if they have any. A console starts after its node is usable.
@@ -246,5 +285,31 @@ impl Cluster {
     /// Checks that persistent writes work. Real Nacos with JRaft has no leader for a while after all nodes are up.
     fn needs_persistent_probe(&self) -> bool {
         self.nodes.iter().all(|node| has_jraft(node) && is_first_generation(&node.version))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::remote_node;
+
+    #[test]
+    fn the_end_of_a_node_is_explained_by_its_root_cause() {
+        let trace = "Error\nCaused by: a bean failed\n\tat x\nCaused by: SQLException: timeout\n\tat y\n\t... 9 more\n";
+        assert_eq!(cause_of_end(trace), "SQLException: timeout");
+        assert_eq!(cause_of_end("starting\nerror: the port is in use\n\n"), "error: the port is in use");
+    }
+
+    #[test]
+    fn only_the_load_of_the_latest_start_counts() {
+        let logs = tempfile::tempdir().unwrap();
+        let node = Node { logs: Some(logs.path().into()), ..remote_node("http://127.0.0.1:8848").unwrap() };
+        let has_loaded = |lines: &[&str]| {
+            std::fs::write(logs.path().join(DISTRO_LOG), lines.join("\n")).unwrap();
+            has_loaded_peer_data(&node)
+        };
+        let failed = "ERROR [DISTRO-INIT] load snapshot Nacos:Naming:v2:ClientData from 10.0.0.2:8848 failed.";
+        assert!(has_loaded(&[failed, DISTRO_LOADED, "INFO [DISTRO-END] verify"]));
+        assert!(!has_loaded(&[DISTRO_LOADED, failed]) && !has_loaded(&[]));
     }
 }

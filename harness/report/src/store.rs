@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use serde::Deserialize;
-use tandem_results::{Results, SCHEMA};
+use tandem_results::{Fault, Results, SCHEMA};
 use tandem_text::Text;
 
 /// Name of the file inside a run's folder.
@@ -56,7 +56,9 @@ fn parse(text: &str) -> anyhow::Result<Results> {
         Some(other) => bail!("its schema is `{other}`; this version reads `{SCHEMA}`"),
         None => bail!("it has no `schema` field; this version reads `{SCHEMA}`"),
     }
-    serde_json::from_str(text).with_context(|| format!("it does not follow `{SCHEMA}`"))
+    let mut results: Results = serde_json::from_str(text).with_context(|| format!("it does not follow `{SCHEMA}`"))?;
+    results.faults.iter_mut().for_each(Fault::withdraw_early_failure);
+    Ok(results)
 }
 
 /// Writes a temporary file in the same folder, then renames it.

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Outcome;
+use super::products::RECOVERY_DEADLINE;
 
 /// The result of a fault scenario at one target.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
@@ -14,11 +15,23 @@ pub struct Fault {
     pub target: String,
     /// Name of the scenario.
     pub scenario: String,
+    /// What the scenario does, in one line. Empty up to 0.3.0.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub title: String,
     /// Numbers of Nacos issues whose bug the scenario is meant to find.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub issues: Vec<u32>,
-    /// The verdict.
+    /// The verdict. It is `skip` if the product does not support the fault.
     pub outcome: Outcome,
+    /// Why the product does not support the fault. Empty if it does.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub unsupported: String,
+    /// Why a verdict other than a pass does not affect the exit code. Empty if it does.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub exemption: String,
+    /// How long the nodes were allowed to take to agree after the heal, ms. Absent up to 0.3.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline_ms: Option<f64>,
     /// Heal to agreement, ms.
     pub recovery_ms: Option<f64>,
     /// Heal to the end, ms, where there was no agreement until then.
@@ -50,6 +63,32 @@ pub struct Fault {
     /// The history that it was judged by, below the folder of the results; empty when none was kept.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub history: String,
+}
+
+impl Fault {
+    /// Whether the run lets its command exit with 0.
+    pub fn is_acceptable(&self) -> bool {
+        matches!(self.outcome, Outcome::Pass | Outcome::Skip) || !self.exemption.is_empty()
+    }
+
+    /// The figure with this name, if the run has measured it.
+    pub fn figure(&self, what: &str) -> Option<&FaultFigure> {
+        self.figures.iter().find(|figure| figure.what == what)
+    }
+
+    /// Withdraws the failure of a run of 0.3.0 or earlier that ended before the nodes had their time to recover.
+    pub fn withdraw_early_failure(&mut self) {
+        let Some(watched_ms) = self.unrecovered_ms else { return };
+        let deadline_s = RECOVERY_DEADLINE.as_secs();
+        let has_ended_early = self.deadline_ms.is_none() && watched_ms < deadline_s as f64 * 1000.0;
+        if self.outcome == Outcome::Fail && has_ended_early {
+            let watched_s = watched_ms / 1000.0;
+            let reason =
+                format!("the run ended {watched_s:.0} s after the heal, and a product may take {deadline_s} s");
+            self.outcome = Outcome::Error;
+            self.violations.insert(0, reason);
+        }
+    }
 }
 
 /// Whether a scenario is meant to find bugs of official Nacos and found none: no target violated anything.
@@ -179,6 +218,8 @@ impl FaultFigure {
     pub const KEPT_DEAD: &str = "a subscriber kept a dead instance";
     /// For each gRPC subscriber, the longest time for which its list lacked an instance whose client ran.
     pub const LACKED_LIVE: &str = "a subscriber lacked a live instance";
+    /// The number of clients that were using a node when the first fault hit that node.
+    pub const CLIENTS_HIT: &str = "clients of the nodes that the first fault hit";
 }
 
 /// An event of a scenario: a moment, or a fault with a duration.
@@ -231,18 +272,8 @@ mod tests {
             scenario: "drift".to_owned(),
             issues: vec![4829, 7734],
             outcome,
-            recovery_ms: None,
-            unrecovered_ms: None,
-            lost_acked: 0,
-            resurrected: 0,
-            violations: Vec::new(),
-            timeline: Vec::new(),
-            samples: Vec::new(),
-            lanes: Vec::new(),
-            log: Vec::new(),
             checks,
-            figures: Vec::new(),
-            history: String::new(),
+            ..Fault::default()
         };
         let of = |outcome, checks| {
             let faults = [fault("a", Outcome::Pass, Vec::new()), fault("b", outcome, checks)];
@@ -254,5 +285,18 @@ mod tests {
         assert!(of(Outcome::Pass, vec![check(Outcome::Fail)]).is_none(), "also what is not demanded");
         assert!(of(Outcome::Error, Vec::new()).is_none(), "nobody can say");
         assert!(unseen_bugs(&[], "drift").is_none());
+    }
+
+    #[test]
+    fn a_stored_failure_is_withdrawn_only_if_its_run_ended_before_the_deadline() {
+        let outcome = |unrecovered_ms, deadline_ms| {
+            let mut fault = Fault { outcome: Outcome::Fail, unrecovered_ms, deadline_ms, ..Fault::default() };
+            fault.withdraw_early_failure();
+            fault.outcome
+        };
+        assert_eq!(outcome(Some(61_000.0), None), Outcome::Error);
+        assert_eq!(outcome(Some(250_000.0), None), Outcome::Fail);
+        assert_eq!(outcome(None, None), Outcome::Fail, "the nodes agreed, and another check failed");
+        assert_eq!(outcome(Some(61_000.0), Some(45_000.0)), Outcome::Fail, "the scenario has set this deadline");
     }
 }

@@ -6,6 +6,7 @@
 //!
 //! - [`experiments`]: their names and texts; [`rows`], [`ratios`], [`stats`]: from observations to measurements
 //! - [`cases`], [`client_calls`]: what the verdict on an API case means
+//! - [`products`]: what each product documents, and the known causes of its findings
 //! - [`history`]: the events of a fault scenario; [`host`]: the machine and its load
 
 use schemars::JsonSchema;
@@ -22,6 +23,7 @@ pub mod host;
 mod measurement;
 mod named;
 mod observation;
+pub mod products;
 pub mod ratios;
 mod rename;
 pub mod rows;
@@ -45,6 +47,10 @@ pub use shell::quoted;
 pub const NOT_PLANNED: &str = "not in this profile for such a target";
 /// Beginning of the reason of a skip for a measurement that failed.
 pub const NO_VALUE: &str = "no value";
+/// Beginning of the reason of a skip for a target that failed to start.
+pub const NO_START: &str = "did not start";
+/// Beginning of the reason of a skip for a scenario that needs something which the product does not offer.
+pub const NOT_SUPPORTED: &str = "not supported: ";
 /// Value of [`Run::profile`] in the default comparison.
 pub const OVERVIEW: &str = "overview";
 /// Value of [`Run::profile`] of `tandem verify`, whose result is an [`Agreement`] without operations.
@@ -200,6 +206,13 @@ pub struct TargetNode {
     pub address: String,
     /// What exactly ran: coordinates and hash, image and digest, path of the binary.
     pub artifact: String,
+    /// Where it keeps configurations, such as `embedded Derby` or `MariaDB`. Empty if that is not known.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub storage: String,
+    /// Every setting that the harness gave it besides the product's defaults, addresses, ports and folders. Secrets are
+    /// masked. Absent for a server that the harness did not start, and up to 0.3.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<Vec<String>>,
 }
 
 /// The verdict on one case or property.
@@ -230,8 +243,8 @@ pub struct Skipped {
 }
 
 impl Skipped {
-    /// Whether this is a measurement that was tried, and failed as a whole.
+    /// Whether this was tried and failed as a whole: a measurement, or the start of a target.
     pub fn is_failure(&self) -> bool {
-        self.reason.starts_with(NO_VALUE)
+        self.reason.starts_with(NO_VALUE) || self.reason.starts_with(NO_START)
     }
 }

@@ -78,13 +78,7 @@ mod tests {
     use crate::TargetNode;
 
     fn target(name: &str, kinds: &[&str]) -> Target {
-        let node = |kind: &&str| TargetNode {
-            kind: (*kind).into(),
-            version: String::new(),
-            launch: String::new(),
-            address: String::new(),
-            artifact: String::new(),
-        };
+        let node = |kind: &&str| TargetNode { kind: (*kind).into(), ..TargetNode::default() };
         let nodes = kinds.iter().map(node).collect();
         Target { target: name.into(), nodes, ..Target::default() }
     }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{Args, ValueEnum};
 use tandem_bench::profile::Profile;
 use tandem_conformance::case::GRPC_REFERENCES;
-use tandem_results::{Outcome, Results};
+use tandem_results::{Fault, Results};
 use tandem_targets::TargetSpec;
 use tandem_targets::reference::FIRST_VERSION;
 use tandem_targets::spec::Kind;
@@ -14,11 +14,11 @@ use super::measure::{MeasureArgs, Measuring, Output};
 
 /// Compare Tandem with real Nacos, or any targets with each other, and write a report.
 ///
-/// Exits with 1 when every sample of a measurement failed, or when a server other than real Nacos fails a fault scenario or
+/// Exits with 1 when a target did not start, when every sample of a measurement failed, or when a server other than real Nacos fails a fault scenario or
 /// has a difference that compat/DIFFERENCES.md does not list. /grpc or /v1 after a target chooses its protocol, and /tuned
 /// switches off the delays of real Nacos.
 #[derive(Debug, Args)]
-#[command(mut_arg("targets", |targets| targets.default_values(["3xtandem", "3xnacos"])))]
+#[command(mut_arg("targets", |targets| targets.default_values(["3xtandem", "3xnacos", "3xnacos/tuned"])))]
 pub(super) struct CompareArgs {
     /// Length and depth of the run
     #[arg(long, value_enum, default_value_t = ProfileName::Overview)]
@@ -67,9 +67,7 @@ fn version_of_cases(targets: &[TargetSpec]) -> &'static str {
 
 /// Whether every server other than real Nacos passed its fault scenarios, and has only listed differences.
 fn has_passed(results: &Results) -> bool {
-    let is_real = |name: &str| results.targets.iter().any(|it| it.target == name && it.nacos_release().is_some());
-    results.faults.iter().all(|fault| fault.outcome == Outcome::Pass || is_real(&fault.target))
-        && tandem_report::unexplained(results).is_empty()
+    results.faults.iter().all(Fault::is_acceptable) && tandem_report::unexplained(results).is_empty()
 }
 
 #[cfg(test)]
@@ -90,8 +88,8 @@ mod tests {
 
     #[test]
     fn only_its_own_flag_changes_the_profile() {
-        for arguments in ["", "--auth --heap 2048", "--protocol v1", "--expect f", "3xtandem 3xnacos"] {
-            assert_eq!(plan(arguments), "Overview: 3xtandem 3xnacos@2.3.2 as 2.3.2", "{arguments}");
+        for arguments in ["", "--auth --heap 2048", "--protocol v1", "--expect f", "3xtandem 3xnacos 3xnacos/tuned"] {
+            assert_eq!(plan(arguments), "Overview: 3xtandem 3xnacos@2.3.2 3xnacos@2.3.2/tuned as 2.3.2", "{arguments}");
         }
         assert_eq!(plan("--profile full 3xtandem 3xnacos@3.1.0"), "Full: 3xtandem 3xnacos@3.1.0 as 3.1.0");
         assert_eq!(plan("3xnacos 2xnacos@1.4.1+tandem"), "Overview: 3xnacos@2.3.2 2xnacos@1.4.1+tandem as 1.4.1");

@@ -9,7 +9,7 @@ use clap::Args;
 use tandem_bench::profile::Profile;
 use tandem_client::Protocol;
 use tandem_faults::scenario::{Action, Scenario, Setting};
-use tandem_results::{Examination, Outcome, unseen_bugs};
+use tandem_results::{Examination, NO_START, Outcome, unseen_bugs};
 use tandem_targets::nemesis::{Clocks, find_library};
 use tandem_targets::network;
 use tandem_targets::{Network, TargetSpec, nacos2};
@@ -28,9 +28,9 @@ const CORE: &str = "core";
 
 /// Break clusters the same way under load, and judge what each of them keeps.
 ///
-/// A scenario is a file; --list shows those of this project, docs/faults.md says how to write one. Exits with 1 when a
-/// run with a Tandem node fails a check that a scenario demands, or could not be run or judged. Runs of official nodes
-/// alone are shown beside it. Exits with 2 when nothing could be run here.
+/// A scenario is a file; --list shows those of this project, docs/faults.md says how to write one. Every product has the
+/// same time to recover. Exits with 1 when a target fails a check, cannot be judged or does not run; a failed check of
+/// real Nacos, which is the reference, is only reported. Exits with 2 when nothing could be run here.
 #[derive(Debug, Args)]
 pub(super) struct FaultArgs {
     /// Scenarios and targets in any order. For example kill-and-restart mine.toml 3xtandem 2xnacos+tandem. `core` stands
@@ -49,6 +49,9 @@ pub(super) struct FaultArgs {
     /// Change a key of the scenarios, such as load.rate=50 or step.1.for=2; may be repeated
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<Setting>,
+    /// Add the checks and shorter limits in [strict], which find regressions of Tandem; not for comparing products
+    #[arg(long, hide_short_help = true)]
+    strict: bool,
     /// Put all nodes on this machine's loopback. The harness then does not pass on their packets, which slows down a large
     /// load; faults of links, disks and clocks are skipped
     #[arg(long, hide_short_help = true)]
@@ -93,6 +96,9 @@ impl FaultArgs {
         }
         let mut scenarios: Vec<Scenario> =
             files.iter().map(|file| Scenario::read(file, &self.settings)).collect::<Result<_>>()?;
+        if self.strict {
+            scenarios = scenarios.into_iter().map(Scenario::strictly).collect();
+        }
         if let Some(duration) = self.duration {
             let elastic = scenarios.iter().any(Scenario::is_elastic);
             ensure!(elastic, "--duration is for scenarios with a random phase; none of these has one");
@@ -189,31 +195,29 @@ async fn measured(
     run.record.settle().await;
     let protocol = parts.options.access.protocol;
     let done = scenarios::play(plan, parts, run, |done| tell(line(done, plan, protocol, &args.words))).await?;
+    let examination = examination(plan, &done);
+    if !examination.unknown.is_empty() && !run.stop.is_cancelled() {
+        run.record.skip("some scenarios", &format!("{NO_START}: {}", examination.unknown.join("; ")));
+    }
     let results = run.report_so_far()?;
     for scenario in &plan.scenarios {
         if let Some(says) = unseen_bugs(&results.faults, &scenario.name) {
             tell(format!("{}: {says}", scenario.name));
         }
     }
-    let examination = examination(plan, &done);
-    for reason in &examination.unknown {
-        tell(format!("UNKNOWN: {reason}"));
-    }
     let failures = done.iter().filter(|done| matches!(done, Done::Ran(judged) if !judged.is_acceptable()));
     let has_passed = examination.outcome(failures.count() as u64) == Outcome::Pass;
     measuring.end(&results, has_passed)
 }
 
-/// The runs that were due and have not taken place. One of official nodes alone is due only where it is required.
+/// The runs that were due and have not taken place.
 fn examination(plan: &Plan, done: &[Done]) -> Examination {
     let mut examination = Examination::default();
     for (scenario, spec) in plan.scenarios.iter().flat_map(|it| plan.targets.iter().map(move |spec| (it, spec))) {
         let target = spec.to_string();
-        let is_only_shown = (spec.is_all_nacos() || spec.has_rnacos()) && !scenario.seats_tandem() && !is_required();
         match done.iter().find(|it| it.names() == (scenario.name.as_str(), target.as_str())) {
             Some(Done::Ran(_)) => examination.examine(1),
             Some(Done::Skipped { is_unsuitable: true, reason, .. }) => examination.exempt(1, reason),
-            _ if is_only_shown => examination.exempt(1, "official nodes alone are only shown"),
             _ => examination.unknown.push(format!("{} has not run at {target}", scenario.name)),
         }
     }

@@ -8,8 +8,9 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use tandem_faults::check::{Finding, Verdict};
-use tandem_faults::scenario::{JudgedRun, Shape, compare_runs};
+use tandem_faults::scenario::{JudgedRun, compare_runs};
 use tandem_results::history::{self, Header};
+use tandem_targets::NodeKind;
 
 use crate::run::pass_if;
 use crate::say;
@@ -57,9 +58,8 @@ pub(super) fn run(args: &JudgeArgs) -> Result<ExitCode> {
 /// The further histories of the same run at official clusters, on which the verdicts of the others depend.
 fn official_runs(folder: &Path, scenario: &str, seed: u64, asked: &BTreeSet<PathBuf>) -> Vec<PathBuf> {
     let is_official = |header: Header| {
-        header.scenario == scenario
-            && header.seed == seed
-            && Shape::of(header.nodes.iter().map(String::as_str)) == Shape::Nacos
+        let is_nacos = header.nodes.iter().all(|kind| kind == NodeKind::Nacos.name());
+        header.scenario == scenario && header.seed == seed && is_nacos
     };
     let mut files = histories(folder).unwrap_or_default();
     files.retain(|file| asked.iter().all(|it| it.file_name() != file.file_name()));

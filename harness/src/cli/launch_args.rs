@@ -27,7 +27,7 @@ pub struct LaunchArgs {
     /// Line for every node's application.properties; may be repeated
     #[arg(long = "property", value_name = "KEY=VALUE", value_parser = parse_property, hide_short_help = true)]
     properties: Vec<(String, String)>,
-    /// Java heap of each node in MiB [default: 512]
+    /// Java heap of each node in MiB [default: the official 2048 in a cluster and 512 alone; 512 with less than 8 GiB of memory]
     #[arg(long, value_name = "MIB", hide_short_help = true)]
     heap: Option<u32>,
     /// Unpacked official distribution to start `nacos` nodes from

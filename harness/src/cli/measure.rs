@@ -259,7 +259,7 @@ fn summary(results: &Results) -> String {
             left_out.entry(&skipped.reason).or_default().push(&skipped.what);
         }
     }
-    lines.extend(left_out.iter().map(|(reason, what)| format!("not measured, {reason}: {}", what.join(", "))));
+    lines.extend(left_out.iter().map(|(reason, what)| format!("not measured: {}: {reason}", what.join(", "))));
     lines.push(format!("it took {:.0} s", results.run.duration_s));
     lines.join("\n")
 }

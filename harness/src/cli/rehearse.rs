@@ -109,7 +109,7 @@ pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
     );
     let options = args.options(&mut settings)?;
     let Settings { left_out, first_changes, .. } = settings;
-    let scenario = Scenario::read(&compat::folder(None)?.join(SCENARIO), &args.settings)?;
+    let scenario = Scenario::read(&compat::folder(None)?.join(SCENARIO), &args.settings)?.strictly();
     check_versions(&target, &options).await?;
     network::check()
         .map_err(|why| anyhow!("the nodes need a network of their own, so that they reach none of yours: {why}"))?;

@@ -257,7 +257,7 @@ impl Runner<'_> {
             match launched {
                 Ok(cluster) => self.started(round, target.clone(), cluster),
                 Err(error) if self.plan.require_all => return Err(error.context(format!("{target} is required"))),
-                Err(error) => self.run.record.skip(&target.to_string(), &format!("{error:#}")),
+                Err(error) => self.parts.record_failed_launch(target, &error, &mut self.run.record).await,
             }
             self.run.save()?;
         }

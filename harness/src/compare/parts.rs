@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::Result;
+use anyhow::{Error, Result};
 use tandem_conformance::case::{Topology, sequences_of};
 use tandem_conformance::runner::Withheld;
 use tandem_conformance::session::{Outcome, Session, subject_kinds};
-use tandem_results::Level;
+use tandem_results::{Level, NO_START};
 use tandem_targets::guest::sweep_runs;
 use tandem_targets::spec::Kind;
 use tandem_targets::{Cluster, LaunchOptions, NodeKind, Step, TargetSpec, launch, missing_tools, obtain};
@@ -59,6 +59,13 @@ impl Parts {
             options.keep_old_apis();
         }
         launch(target, &options).await
+    }
+
+    /// Records why a target did not start. That fails the run, unless this machine lacks the tools for real Nacos.
+    pub(crate) async fn record_failed_launch(&self, target: &TargetSpec, error: &Error, record: &mut Record) {
+        let lacks_tools = missing_tools(&Vec::from_iter(target.node_kinds()), &self.options).await.is_some();
+        let reason = if lacks_tools { format!("{error:#}") } else { format!("{NO_START}: {error:#}") };
+        record.skip(&target.to_string(), &reason);
     }
 
     /// The reason why no instance expires at a cluster, if so.

@@ -10,6 +10,7 @@ use anyhow::{Result, bail};
 use tandem_client::Protocol;
 use tandem_conformance::clients::{self, sdk::Sdk};
 use tandem_faults::scenario::{self, Attendants, JudgedRun, Program, Scenario};
+use tandem_results::NO_START;
 use tandem_targets::access::AccessOptions;
 use tandem_targets::{Cluster, LaunchOptions, NodeKind, Progress, TargetSpec, nacos2};
 use tokio_util::sync::CancellationToken;
@@ -211,7 +212,7 @@ async fn take_seats(
             }
             Err(_) if stop.is_cancelled() => break,
             Err(error) if require_all => return Err(error.context(format!("{target} is required"))),
-            Err(error) => record.skip(&target.to_string(), &format!("{error:#}")),
+            Err(error) => parts.record_failed_launch(target, &error, record).await,
         }
     }
     Ok(seats)
@@ -243,7 +244,7 @@ async fn at(seat: &mut Seat, parts: &Parts, scenario: &Scenario, context: scenar
     }
     let (stop, progress) = (context.stop, context.progress);
     if let Err(error) = usable(seat, parts, scenario, stop, progress).await {
-        return skipped(false, format!("{error:#}"));
+        return skipped(false, format!("{NO_START}: {error:#}"));
     }
     // A node that takes over a seat must be like the others.
     let options = &seat.additions.to(parts).options;
@@ -350,6 +351,7 @@ async fn usable(
     if let Some(cluster) = seat.cluster.as_mut().filter(|_| suits) {
         let is_whole = members(cluster) == seat.members;
         if is_whole && cluster.wait_ready(READY_LIMIT, progress).await.is_ok() {
+            cluster.wait_for_peer_data(progress).await;
             return Ok(());
         }
         progress.line(&format!("{} is not what it was; it is started anew", seat.target));

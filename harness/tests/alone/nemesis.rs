@@ -204,6 +204,8 @@ fn what_cannot_be_done_is_said_beforehand() {
             version: "unknown".to_owned(),
             launch: "already running".to_owned(),
             artifact: String::new(),
+            storage: String::new(),
+            settings: None,
             address: format!("127.0.0.1:{port}"),
             context_path: "/nacos".to_owned(),
             access: std::sync::Arc::default(),

@@ -2,7 +2,8 @@
 
 use std::process::Output;
 
-use tandem::results::Results;
+use tandem::results::{FaultFigure, Lane, Results};
+use tandem_bench::profile::Profile;
 use tandem_targets::launch;
 use tokio::process::Command;
 
@@ -64,10 +65,54 @@ async fn a_run_counts_its_steps_and_the_report_has_the_name_of_a_target() {
 async fn a_scenario_without_faults_leaves_nothing_at_a_running_node() {
     let server = launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
     let short = "--set load.lifetime=1s --set times.before=2s";
-    let (output, results) = run(&format!("fault closed-connections {} {short}", server.nodes[0].base_url()), &[]).await;
+    let (output, results) =
+        run(&format!("fault --strict closed-connections {} {short}", server.nodes[0].base_url()), &[]).await;
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
     assert!(results.faults[0].checks.iter().any(|it| it.check == "no-zombie" && it.examined > Some(0)));
     assert_eq!(server.nodes[0].client().metrics().await.unwrap().service_count, Some(0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_fault_of_the_default_comparison_hits_the_leader_and_its_clients() {
+    let [scenario] = Profile::overview().scenarios else { panic!("the comparison has one scenario") };
+    let short = "--set step.1.for=2s --set times.before=2s --set times.after=1s --set times.final=1s";
+    let (output, results) = run(&format!("fault {scenario} 3xtandem --loopback {short}"), &[]).await;
+    assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
+    let fault = &results.faults[0];
+    assert!(fault.figure(FaultFigure::CLIENTS_HIT).unwrap().max >= 5.0);
+    let killed = fault.lanes.iter().find(|lane| !lane.faults.is_empty()).unwrap();
+    let last_view = killed.leaders.iter().rfind(|view| view.at_ms < killed.faults[0].at_ms);
+    assert_eq!(last_view.unwrap().event, Lane::LEADS);
+
+    let node = &results.targets[0].nodes[0];
+    let settings = node.settings.as_ref().unwrap();
+    assert_eq!(node.storage, "embedded SQLite");
+    for setting in ["nacos.core.auth.enabled=true", "nacos.core.auth.server.identity.value=***"] {
+        assert!(settings.iter().any(|listed| listed == setting), "{settings:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_target_that_does_not_start_fails_the_run_with_its_cause() {
+    let server = launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
+    let url = server.nodes[0].base_url();
+    let scenario = "fault closed-connections --set load.lifetime=1s --set times.before=2s";
+    let without_java = [("PATH", "/none"), ("JAVA_HOME", "/none"), ("TANDEM_REQUIRE_REFERENCE", "0")];
+    let benchmark = "bench latency --push --samples 1";
+    for (line, variables, cause) in [
+        (format!("{scenario} {url} nacos@2.3.2 --reference maven"), &without_java[..], "has not run at nacos@2.3.2"),
+        (
+            format!("{benchmark} {url} tandem --property tandem.compat=7"),
+            &[("TANDEM_REQUIRE_REFERENCE", "0")],
+            "tandem.compat",
+        ),
+    ] {
+        let (output, results) = run(&line, variables).await;
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(output.status.code(), Some(1), "{said}");
+        assert!(said.lines().any(|line| line.starts_with("FAIL: ") && line.contains(cause)), "{said}");
+        assert_eq!(results.skipped.iter().filter(|skipped| skipped.is_failure()).count(), 1, "{said}");
+    }
 }
 
 #[test]

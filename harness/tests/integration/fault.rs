@@ -51,7 +51,7 @@ fn a_scenario_is_run_recorded_and_judged() {
     let (file, out) = (dir.path().join("short.toml"), dir.path().join("out"));
     std::fs::write(&file, SCENARIO).unwrap();
     let run = Command::new(env!("CARGO_BIN_EXE_tandem"))
-        .args(["fault", "3xtandem", "--seed", "3", "--out"])
+        .args(["fault", "--strict", "3xtandem", "--seed", "3", "--out"])
         .arg(&out)
         .arg(&file)
         .env("TANDEM_CACHE", dir.path())
@@ -117,7 +117,7 @@ fn acknowledged_writes_survive_kills_at_any_moment() {
     let file = dir.path().join("kills.toml");
     std::fs::write(&file, KILLS).unwrap();
     let run = Command::new(env!("CARGO_BIN_EXE_tandem"))
-        .args(["fault", "tandem", "3xtandem", "--out"])
+        .args(["fault", "--strict", "tandem", "3xtandem", "--out"])
         .arg(dir.path().join("out"))
         .arg(&file)
         .env("TANDEM_CACHE", dir.path())

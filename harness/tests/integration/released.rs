@@ -55,6 +55,18 @@ fn released_histories_are_judged() {
 }
 
 #[test]
+fn a_history_has_the_same_judgement_under_the_name_of_another_product() {
+    let (folder, _) = unpacked("histories");
+    for name in ["57eccb3-kill-and-restart.jsonl", "1f58d26-restart-under-load.jsonl"] {
+        let text = std::fs::read_to_string(folder.path().join(name)).unwrap();
+        let (_, original, _) = tandem(folder.path(), &format!("judge --json {name}"));
+        std::fs::write(folder.path().join(name), text.replace("tandem", "rnacos")).unwrap();
+        let (_, renamed, _) = tandem(folder.path(), &format!("judge --json {name}"));
+        assert!(original.contains("3xtandem") && renamed == original.replace("tandem", "rnacos"), "{name}");
+    }
+}
+
+#[test]
 fn a_loss_in_a_history_of_recover_is_found() {
     let (folder, _) = unpacked("histories");
     let file = folder.path().join("26ea54e-recover.jsonl");
@@ -93,9 +105,10 @@ fn judge_repeats_the_verdicts_of_fault() {
     };
     let mixed = || with_zombies("2xnacos@2.3.2+tandem", ["nacos", "nacos", "tandem"]);
     assert_eq!(mixed(), (Some(1), "FAIL".to_owned()));
-    assert_eq!(with_zombies("3xnacos@2.3.2", ["nacos"; 3]), (Some(0), "shown, fail".to_owned()));
-    assert_eq!(mixed(), (Some(0), "pass".to_owned()), "official nodes alone violate it as often");
+    assert_eq!(with_zombies("3xnacos@2.3.2", ["nacos"; 3]), (Some(0), "FAIL".to_owned()), "it is the reference");
+    assert_eq!(mixed(), (Some(0), "FAIL".to_owned()), "official nodes alone violate it as often");
     assert_eq!(with_zombies("3xtandem", ["tandem"; 3]), (Some(1), "FAIL".to_owned()));
+    assert_eq!(with_zombies("3xrnacos", ["rnacos"; 3]), (Some(1), "FAIL".to_owned()));
 
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);

@@ -46,7 +46,7 @@ pub(crate) fn variables(
         variables.push((MEMBERS_VARIABLE, seat.members.join(" ")));
         variables.push(("EMBEDDED_STORAGE", "embedded".to_owned()));
     }
-    let heap = seat.heap_mb.unwrap_or(512);
+    let heap = nacos::heap_mb(seat);
     variables.push(("JVM_XMS", format!("{heap}m")));
     variables.push(("JVM_XMX", format!("{heap}m")));
     variables.push(("JVM_XMN", format!("{}m", heap / 2)));

@@ -26,7 +26,22 @@ pub(super) fn figures(history: &HistoryIndex<'_>) -> Vec<Figure> {
         Figure::new(FaultFigure::PUBLISH_PAUSE, "ms", pause.into_iter().map(ms).collect()),
         Figure::new(FaultFigure::KEPT_DEAD, "ms", kept),
         Figure::new(FaultFigure::LACKED_LIVE, "ms", lacked),
+        Figure::new(FaultFigure::CLIENTS_HIT, "1", clients_hit(history).into_iter().map(|it| it as f64).collect()),
     ]
+}
+
+/// The number of live clients whose last acknowledgement before the first fault came from a node that this fault harms.
+/// `None` without a fault of nodes.
+fn clients_hit(history: &HistoryIndex<'_>) -> Option<usize> {
+    let fault = history.faults.first()?.fault;
+    if fault.nodes.is_empty() {
+        return None;
+    }
+    let is_hit = |(instance, life): &(u32, Range<Us>)| {
+        let last_node = history.holders(*instance, fault.at).last().map(|(_, node)| node);
+        life.contains(&fault.at) && last_node.is_some_and(|node| fault.nodes.contains(node))
+    };
+    Some(lives(history).into_iter().filter(is_hit).count())
 }
 
 /// `None` in a run without publishes.

@@ -21,7 +21,9 @@ fn failing_writes(history: &HistoryIndex<'_>, first_fault: Us) -> Vec<String> {
     for event in history.events {
         let (kind, done, has_succeeded) = match event {
             Event::Op(op) if op.kind == OpKind::Register => ("registrations", op.done, op.ended == Ended::Acknowledged),
-            Event::Publish(publish) if !publish.is_invalid => ("publishes", publish.done, publish.outcome == Outcome::Ok),
+            Event::Publish(publish) if !publish.is_invalid => {
+                ("publishes", publish.done, publish.outcome == Outcome::Ok)
+            }
             Event::Persistent(op) if op.on != LOCK => {
                 ("operations on persistent data", op.done, matches!(op.outcome, Outcome::Ok | Outcome::Value(_)))
             }

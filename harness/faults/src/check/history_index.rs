@@ -105,7 +105,7 @@ impl<'a> HistoryIndex<'a> {
         let faults = spells(events);
         let lifetimes = lifetimes::lifetimes(events, header, &faults, end);
         let nodes = looks::looks(events, header, &lifetimes);
-        let settled = lifetimes::settling_time(header, &faults);
+        let settled = lifetimes::settling_time(header);
         let has_later_nacos = header.target.parse().is_ok_and(|it: TargetSpec| it.later_nacos().is_some());
         let holders = OnceCell::new();
         Some(Self { header, events, end, settled, phases, faults, lifetimes, nodes, has_later_nacos, holders })

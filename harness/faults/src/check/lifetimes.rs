@@ -16,11 +16,12 @@ use tandem_results::history::{Ended, Event, Header, Op, OpKind, Try, Us};
 
 use super::history_index::{Line, Spell};
 
-/// Time until an acknowledged change must be visible on every node. Official nodes need 2.2 s (`compat/spec/distro.md`
-/// §7.7), so a cluster with one of them has five; Tandem nodes alone have one.
-pub(super) fn settling_time(header: &Header, faults: &[Spell<'_>]) -> Us {
-    let is_tandem = header.nodes.iter().all(|it| it == "tandem") && faults.iter().all(|it| it.fault.kind != "become");
-    if is_tandem { 1_000_000 } else { 5_000_000 }
+/// The usual time in which an acknowledged change must reach every node. Nacos needs 2.2 s (`compat/spec/distro.md` §7.7).
+pub(super) const VISIBLE_WITHIN: Us = 5_000_000;
+
+/// Time until an acknowledged change must be visible on every node in this run.
+pub(super) fn settling_time(header: &Header) -> Us {
+    header.visible_within_us.unwrap_or(VISIBLE_WITHIN)
 }
 
 /// How long an instance is owed after an acknowledged heartbeat: official nodes mark it unhealthy then.
@@ -86,7 +87,7 @@ impl Lifetime {
 }
 
 pub(super) fn lifetimes(events: &[Event], header: &Header, faults: &[Spell<'_>], end: Us) -> Vec<Lifetime> {
-    let settled = settling_time(header, faults);
+    let settled = settling_time(header);
     let mut ops: Vec<Vec<(Line, &Op)>> = Vec::new();
     for (position, event) in events.iter().enumerate() {
         if let Event::Op(op) = event

@@ -3,8 +3,9 @@
 //! The file of every checker begins with the exact rules of the check. A check passes only if it has examined
 //! something, and all that was due ([`tandem_results::Examination`]). Each violation comes
 //! with a short explanation and the lines of the history that prove it. The scenario passes when every demanded check
-//! passes. It is unknown, whatever the checks find, when the load was not sent, when a fault had no effect, or when the
-//! run did not reach its end. The run then did not test what the scenario describes.
+//! passes. It is unknown, whatever the checks find, when the load was not sent, when the cluster was unwell before the
+//! first fault, when a fault had no effect, or when the run did not reach its end. The run then did not test what the
+//! scenario describes.
 
 use tandem_results::history::{Event, Header, Us};
 use tandem_results::{Lane, LogLine, TimelineEvent, TimelineSample};
@@ -17,6 +18,7 @@ mod emptied;
 mod exclusion;
 mod felt;
 mod finding;
+mod health;
 mod history_index;
 mod lanes;
 mod lifetimes;

@@ -1,17 +1,18 @@
-//! Checks whether a history can be judged at all: the generator kept up, every fault had an effect, and the run reached
-//! its end.
+//! Checks whether a history can be judged at all: the generator kept up, the cluster was well before the first fault,
+//! every fault had an effect, and the run reached its end.
 
 use tandem_results::history::{Event, Phase, Us};
 
 use super::FURTHER_NAMES;
 use super::finding::{Check, seconds};
+use super::health;
 use super::history_index::HistoryIndex;
 
 /// Largest delay of operations behind their due time, at the 99th percentile. With a larger delay, the load was not the
 /// requested one.
 const LAG_P99_MAX: Us = 1_000_000;
 
-/// Reasons why the scenario cannot be judged, most important first: the generator, the faults, the end.
+/// Reasons why the scenario cannot be judged, most important first: the generator, the cluster, the faults, the end.
 pub(super) fn reasons(history: &HistoryIndex<'_>) -> Vec<String> {
     let mut reasons = Vec::new();
     let unsent = history.events.iter().filter(|it| matches!(it, Event::Unsent { .. })).count();
@@ -21,6 +22,7 @@ pub(super) fn reasons(history: &HistoryIndex<'_>) -> Vec<String> {
     if let Some(lag) = lag_p99(history).filter(|it| *it > LAG_P99_MAX) {
         reasons.push(format!("the load generator could not keep up: operations were {} late at p99", seconds(lag)));
     }
+    reasons.extend(health::problems_before_the_fault(history));
     for spell in &history.faults {
         let (number, what) = (spell.fault.fault, &spell.fault.what);
         if !spell.proofs.iter().any(|it| it.0) {

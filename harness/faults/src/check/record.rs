@@ -34,6 +34,10 @@ impl Judgement {
         Fault {
             target: self.header.target.clone(),
             scenario: self.header.scenario.clone(),
+            title: self.header.title.clone(),
+            unsupported: self.header.unsupported.clone(),
+            exemption: String::new(),
+            deadline_ms: Some(ms(self.header.agree_within_us)),
             issues: self.header.issues.clone(),
             outcome: self.verdict.into(),
             recovery_ms: self.recovery_us().map(ms),

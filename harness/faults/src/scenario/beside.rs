@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{JudgedRun, Shape};
+use super::JudgedRun;
 use crate::check::{Check, Figure, Finding, Verdict};
 
 /// Figures of the time for which instances with a live client were missing.
@@ -11,7 +11,7 @@ const MISSING: [&str; 2] = ["gone again", "not there yet"];
 /// Figure of the time between two looks: the resolution of all others.
 const LOOKS: &str = "between two looks";
 
-/// Completes the verdicts on the runs of one scenario. Returns the positions of those whose verdict changed.
+/// Completes the verdicts on the runs of one scenario. Returns the positions of those whose result changed.
 pub fn compare_runs(runs: &mut [&mut JudgedRun]) -> BTreeSet<usize> {
     let mut changed = BTreeSet::from_iter(share_violations(runs));
     if runs.iter().any(|it| it.judgement.header.as_official) {
@@ -22,12 +22,12 @@ pub fn compare_runs(runs: &mut [&mut JudgedRun]) -> BTreeSet<usize> {
 
 /// Compares for how long instances were missing.
 fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
-    let Some(official) = runs.iter().find(|it| it.shape == Shape::Nacos) else { return Vec::new() };
+    let Some(official) = runs.iter().find(|it| it.is_reference) else { return Vec::new() };
     let name = official.judgement.header.target.clone();
     let is_known = official.judgement.verdict != Verdict::Unknown;
     let allowed = MISSING.map(|what| longest(official, what));
     let mut changed = Vec::new();
-    for (position, run) in runs.iter_mut().enumerate().filter(|(_, it)| it.shape != Shape::Nacos) {
+    for (position, run) in runs.iter_mut().enumerate().filter(|(_, it)| !it.is_reference) {
         let resolution = run.judgement.figures.iter().find(|it| it.what == LOOKS).and_then(Figure::quantiles);
         let room = 2.0 * resolution.map_or(0.0, |[median, ..]| median);
         let own = MISSING.map(|what| longest(run, what));
@@ -53,13 +53,13 @@ fn share_violations(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
         let failed = run.judgement.findings.iter().filter(|it| it.verdict == Verdict::Fail);
         (run.later_version(), failed.map(|it| (it.check, comparable_count(it))).collect())
     };
-    let official: Vec<_> = runs.iter().filter(|it| it.shape == Shape::Nacos).map(|it| violated(it)).collect();
+    let official: Vec<_> = runs.iter().filter(|it| it.is_reference).map(|it| violated(it)).collect();
     let mut changed = Vec::new();
     for (position, run) in runs.iter_mut().enumerate() {
         let Some((_, checks)) = official.iter().find(|(version, _)| *version == run.later_version()) else { continue };
-        let before = run.verdict();
+        let has_held = run.held();
         run.official_violations.clone_from(checks);
-        changed.extend((before != run.verdict()).then_some(position));
+        changed.extend((has_held != run.held()).then_some(position));
     }
     changed
 }

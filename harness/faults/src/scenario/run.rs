@@ -12,6 +12,7 @@ use rand::rngs::StdRng;
 use tandem_client::Protocol;
 use tandem_results::history::{Event, Header, Ownership, Phase, Recorder, Us};
 use tandem_results::stats::derived_seed;
+use tandem_results::{NOT_SUPPORTED, products};
 use tandem_targets::access::AccessOptions;
 use tandem_targets::network::Fabric;
 use tandem_targets::spec::Kind;
@@ -72,9 +73,10 @@ pub fn unsuitable(cluster: &Cluster, scenario: &Scenario, access: &AccessOptions
     }
     let is_all_grpc = cluster.access().api().protocol == Protocol::Grpc && !access.has_http_clients;
     let grpc_nodes = cluster.nodes.iter().filter(|node| node.serves_grpc()).count();
-    let reason = if scenario.needs_grpc() && !is_all_grpc {
-        "it is about gRPC clients, and needs --protocol grpc without --with-http"
-    } else if scenario.load.grpc_at.is_some() && grpc_nodes < 2 {
+    if scenario.needs_grpc() && !is_all_grpc {
+        return Some("it is about gRPC clients, and needs --protocol grpc without --with-http".to_owned());
+    }
+    let lack = if scenario.load.grpc_at.is_some() && grpc_nodes < 2 {
         "fewer than two of its nodes serve clients that speak gRPC"
     } else if scenario.hold.has_settings() && shape != Shape::Tandem && !cluster.is_nacos_2() {
         "only Tandem and Nacos from 2.0 on keep an operator's changes apart from the registration"
@@ -85,7 +87,7 @@ pub fn unsuitable(cluster: &Cluster, scenario: &Scenario, access: &AccessOptions
     } else {
         return None;
     };
-    Some(reason.to_owned())
+    Some(format!("{NOT_SUPPORTED}{lack}"))
 }
 
 /// Whether the scenario replaces nodes as `docs/move-from-nacos.md` does for Nacos 2.x and 3.x.
@@ -206,20 +208,26 @@ async fn await_leader(cluster: &Cluster, stop: &CancellationToken) -> Result<()>
 
 fn header(cluster: &Cluster, scenario: &Scenario, shape: Shape, clients: &Clients, context: &Context<'_>) -> Header {
     let us = |time: Duration| time.as_micros() as Us;
+    let limits = scenario.limits(shape);
+    let nodes = cluster.described().nodes;
+    let unsupported = scenario.steps.iter().find_map(|step| products::unsupported(&nodes, &step.action.to_string()));
     Header {
         scenario: scenario.name.clone(),
+        title: scenario.title.clone(),
+        unsupported: unsupported.unwrap_or_default().to_owned(),
         target: cluster.target.clone(),
         nodes: cluster.nodes.iter().map(|it| it.kind.name().to_owned()).collect(),
         addresses: cluster.nodes.iter().map(|it| it.address.clone()).collect(),
         seed: context.seed,
         services: clients.load.population.names().to_vec(),
         checks: scenario.hold.checks.clone(),
-        agree_within_us: us(scenario.hold.agree_within.of(shape).get()),
-        gone_within_us: us(scenario.hold.gone_within.of(shape).get()),
+        visible_within_us: limits.visible_within.map(us),
+        agree_within_us: us(limits.agree_within),
+        gone_within_us: us(limits.gone_within),
         answered_min: scenario.hold.answered,
         answered_within_us: scenario.hold.answered_within.map_or(0, |it| us(it.get())),
         registers: scenario.load.registers,
-        writes_within_us: scenario.hold.writes_within.map_or(0, |it| us(it.of(shape).get())),
+        writes_within_us: limits.writes_within.map_or(0, us),
         as_official: scenario.hold.as_official,
         clients_fall_silent: scenario.load.silent,
         seats_tandem: scenario.seats_tandem(),
@@ -323,7 +331,7 @@ impl Clients {
             Arc::new(Configs {
                 pace,
                 servers: all.clone(),
-                is_all_tandem: shape_of(cluster) == Shape::Tandem,
+                errors_are_refusals: scenario.is_strict && shape_of(cluster) == Shape::Tandem,
                 tag: context.tag.clone(),
                 recorder: recorder.clone(),
                 count: AtomicU32::new(0),
@@ -464,27 +472,31 @@ impl Phases<'_> {
         Ok(meter.read(timeline.cluster()))
     }
 
-    /// Whether configurations differ, and only between nodes of other products. These may repair them by a timer, as Nacos
-    /// does every 30 s. A Tandem node gets no such time, neither to serve a configuration nor to tell others of one.
-    async fn awaits_timer_of_others(&self, nodes: &[Node]) -> bool {
-        let has_others = self.shape != Shape::Tandem && !self.scenario.seats_tandem();
-        let Some(configs) = self.clients.configs.as_ref().filter(|_| has_others) else { return false };
+    /// Whether configurations differ between nodes, which may still repair them by a timer, as Nacos does every 30 s. In
+    /// a strict run, a Tandem node gets no such time, neither to serve a configuration nor to tell others of one.
+    async fn awaits_repair(&self, nodes: &[Node]) -> bool {
+        let Some(configs) = &self.clients.configs else { return false };
+        let is_strict = self.scenario.is_strict;
+        if is_strict && (self.shape == Shape::Tandem || self.scenario.seats_tandem()) {
+            return false;
+        }
         let parties = configs.parties_to_differences().await;
         let is_tandem = |party: &usize| nodes.get(*party).is_some_and(|node| node.kind == NodeKind::Tandem);
-        !parties.is_empty() && !parties.iter().any(is_tandem)
+        let is_due_now = is_strict && parties.iter().any(is_tandem);
+        !parties.is_empty() && !is_due_now
     }
 
     /// The final phase: no client starts or stops. Waits until all nodes show the same instances, at most for the
     /// longest bound of the scenario.
     async fn calm(&self, timeline: &mut Timeline<'_>) -> Result<()> {
-        let hold = &self.scenario.hold;
-        let limit = hold.agree_within.of(self.shape).max(hold.gone_within.of(self.shape)).get();
+        let limits = self.scenario.limits(self.shape);
+        let limit = limits.agree_within.max(limits.gone_within);
         let began = Instant::now();
         timeline.pass(self.scenario.times.last.get()).await?;
         while !all_show(&self.clients.load, &self.clients.observers) && began.elapsed() < limit {
             timeline.pass(Duration::from_millis(100)).await?;
         }
-        while began.elapsed() < limit && self.awaits_timer_of_others(&timeline.cluster().nodes).await {
+        while began.elapsed() < limit && self.awaits_repair(&timeline.cluster().nodes).await {
             timeline.pass(Duration::from_secs(1)).await?;
         }
         timeline.pass(LAST_LOOKS).await?;

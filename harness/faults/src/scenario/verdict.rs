@@ -1,14 +1,16 @@
-//! Compares a judgement with the requirements for the target. In a mixed cluster, a flaw of official members does not count
-//! if every violation began at an official node. The report shows it all the same. The flaws of 1.4 are known by their
-//! cause. Beside Nacos 2.x and 3.x, the official cluster of the same run must have as many violations, apart from
-//! those whose official cause the history proves.
+//! The verdict on a run of a scenario, and whether it affects the exit code.
+//!
+//! The verdict follows from the checks alone, whatever the product is. Real Nacos is the reference, so what it does wrong
+//! does not affect the exit code. That also holds in a mixed cluster, if every violation began at an official node. The flaws
+//! of 1.4 are known by their cause. With Nacos 2.x and 3.x, the official cluster of the same run must have as many
+//! violations, apart from those whose official cause the history proves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use anyhow::{Context as _, Result};
 use tandem_results::history::Event;
-use tandem_results::{Fault, TimelineSample};
+use tandem_results::{Fault, Outcome, TimelineSample};
 use tandem_targets::NodeKind;
 use tandem_targets::spec::{Kind, TargetSpec};
 
@@ -23,6 +25,10 @@ pub struct JudgedRun {
     pub judgement: Judgement,
     /// The kinds of nodes in the target.
     pub shape: Shape,
+    /// Whether the target consists of real Nacos alone, from start to end.
+    pub is_reference: bool,
+    /// Whether Tandem nodes replace official ones. Such a run judges the migration, and not a product.
+    is_migration: bool,
     /// The history.
     pub events: Vec<Event>,
     /// The result of the comparison with the official cluster of the same run, unless the target held.
@@ -40,23 +46,21 @@ impl JudgedRun {
         let judgement = judge(&events).context("the history has no beginning")?;
         let seats_tandem =
             |event: &Event| matches!(event, Event::NodeReplaced { by, .. } if by == NodeKind::Tandem.name());
-        let shape = match Shape::of(judgement.header.nodes.iter().map(String::as_str)) {
-            Shape::Nacos if judgement.header.seats_tandem || events.iter().any(seats_tandem) => Shape::Mixed,
-            shape => shape,
-        };
-        Ok(Self { judgement, shape, events, beside: None, official_violations: BTreeMap::new() })
-    }
-
-    /// Whether the result is only shown and does not count. This applies to clusters without a Tandem node.
-    pub(crate) fn is_shown_only(&self) -> bool {
-        self.shape == Shape::Nacos
+        let kinds = &judgement.header.nodes;
+        let first_shape = Shape::of(kinds.iter().map(String::as_str));
+        let is_migration =
+            first_shape == Shape::Nacos && (judgement.header.seats_tandem || events.iter().any(seats_tandem));
+        let shape = if is_migration { Shape::Mixed } else { first_shape };
+        let is_reference = !is_migration && kinds.iter().all(|kind| kind == NodeKind::Nacos.name());
+        let official_violations = BTreeMap::new();
+        Ok(Self { judgement, shape, is_reference, is_migration, events, beside: None, official_violations })
     }
 
     fn demanded(&self) -> impl Iterator<Item = &Finding> {
         self.judgement.findings.iter().filter(|it| it.is_demanded)
     }
 
-    /// The demanded findings that count for the target.
+    /// The demanded findings that did not begin at official members of a mixed cluster.
     fn counting(&self) -> impl Iterator<Item = &Finding> {
         self.demanded().filter(|it| self.excuse(it).is_none())
     }
@@ -87,35 +91,55 @@ impl JudgedRun {
         target.later_nacos().cloned()
     }
 
-    /// The verdict on the findings that count.
+    /// The verdict on the cluster. That on a migration leaves out what began at the official nodes.
     pub fn verdict(&self) -> Verdict {
+        if self.is_migration { self.verdict_on(self.counting()) } else { self.verdict_on(self.demanded()) }
+    }
+
+    fn verdict_on<'a>(&self, findings: impl Iterator<Item = &'a Finding>) -> Verdict {
         if !self.judgement.unready.is_empty() {
             return Verdict::Unknown;
         }
-        let worst = self.counting().map(|it| it.verdict).chain(self.beside.iter().map(|it| it.0)).max();
+        let worst = findings.map(|it| it.verdict).chain(self.beside.iter().map(|it| it.0)).max();
         // If nothing was judged, the verdict is not a pass.
         worst.or_else(|| self.demanded().next().map(|_| Verdict::Pass)).unwrap_or(Verdict::Unknown)
     }
 
-    /// Whether the verdict is a pass. An unknown verdict is not.
+    /// Whether every check passed, apart from violations that began at official members of a mixed cluster.
     pub fn held(&self) -> bool {
-        self.verdict() == Verdict::Pass
+        self.verdict_on(self.counting()) == Verdict::Pass
+    }
+
+    /// The verdict for the record. A product cannot fail at a fault that it does not support.
+    fn outcome(&self) -> Outcome {
+        if self.judgement.header.unsupported.is_empty() { self.verdict().into() } else { Outcome::Skip }
+    }
+
+    /// Why a failed or unknown verdict does not affect the exit code, if it does not.
+    fn exemption(&self) -> Option<&'static str> {
+        match self.outcome() {
+            Outcome::Pass | Outcome::Skip => None,
+            _ if self.is_reference => Some("real Nacos is the reference"),
+            _ if self.held() => Some("every violation began at a node of real Nacos"),
+            _ => None,
+        }
     }
 
     /// Whether the run lets its command exit with 0.
     pub fn is_acceptable(&self) -> bool {
-        self.is_shown_only() || self.held()
+        self.fault("").is_acceptable()
     }
 
     /// The scenario for the record. `history` is the path of the judged file.
     pub fn fault(&self, history: &str) -> Fault {
         let mut fault = self.judgement.fault(history);
-        fault.outcome = self.verdict().into();
+        fault.outcome = self.outcome();
+        fault.exemption = self.exemption().unwrap_or_default().to_owned();
         for violation in &mut fault.violations {
             let mut findings = self.judgement.findings.iter();
             let finding = findings.find(|it| violation.starts_with(&format!("{}: ", it.check.name())));
             if let Some(reason) = finding.and_then(|it| self.excuse(it)) {
-                violation.push_str(&format!(" [not held to it: {reason}]"));
+                violation.push_str(&format!(" [{reason}]"));
             }
         }
         fault.violations.extend(self.beside.iter().map(|it| it.1.clone()));
@@ -153,13 +177,11 @@ fn official_flaw(check: Check) -> Option<&'static str> {
 impl fmt::Display for JudgedRun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let header = &self.judgement.header;
-        let verdict = match (self.is_shown_only(), self.verdict()) {
-            (true, Verdict::Pass) => "shown, pass",
-            (true, Verdict::Fail) => "shown, fail",
-            (true, Verdict::Unknown) => "shown, unknown",
-            (false, Verdict::Pass) => "pass",
-            (false, Verdict::Fail) => "FAIL",
-            (false, Verdict::Unknown) => "UNKNOWN",
+        let verdict = match self.outcome() {
+            Outcome::Pass => "pass",
+            Outcome::Fail => "FAIL",
+            Outcome::Skip => "not supported",
+            Outcome::Kept | Outcome::Error => "UNKNOWN",
         };
         write!(f, "{verdict}: {} at {}", header.scenario, header.target)?;
         let samples = || self.judgement.samples.iter();
@@ -179,12 +201,18 @@ impl fmt::Display for JudgedRun {
         if let Some(watched) = self.judgement.unrecovered_us() {
             write!(f, ", not all agree {:.0} s after the heal", watched as f64 / 1e6)?;
         }
+        if !header.unsupported.is_empty() {
+            write!(f, "\n  {}", header.unsupported)?;
+        }
+        if let Some(reason) = self.exemption() {
+            write!(f, "\n  this does not affect the exit code: {reason}")?;
+        }
         for why in &self.judgement.unready {
             write!(f, "\n  unknown: {why}")?;
         }
         for finding in self.demanded() {
             let Some(says) = finding.says() else { continue };
-            let excused = self.excuse(finding).map(|reason| format!(" (not held to it: {reason})")).unwrap_or_default();
+            let excused = self.excuse(finding).map(|reason| format!(" ({reason})")).unwrap_or_default();
             write!(f, "\n  {}{excused}: {says}", finding.check.name())?;
         }
         if let Some((_, says)) = &self.beside {

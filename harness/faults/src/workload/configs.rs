@@ -7,7 +7,7 @@
 //! | 200 `true`, or success over gRPC | acknowledged |
 //! | none: a timeout, or the connection broke | indefinite |
 //! | an error with one of the [`UNCERTAIN`] texts | indefinite |
-//! | another 5xx, unless all nodes are Tandem nodes or the description is too long | indefinite: official nodes do not say whether they committed |
+//! | another 5xx, unless the description is too long or the run is a strict one of Tandem nodes | indefinite |
 //! | any other response, or no connection | refused |
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,8 +43,8 @@ pub(crate) struct Configs {
     /// Time between two publishes at a node.
     pub(crate) pace: Duration,
     pub(crate) servers: Vec<Server>,
-    /// Whether all nodes are Tandem nodes.
-    pub(crate) is_all_tandem: bool,
+    /// Whether the nodes promise that an error without one of the [`UNCERTAIN`] texts has changed nothing.
+    pub(crate) errors_are_refusals: bool,
     /// Start of every data id.
     pub(crate) tag: String,
     pub(crate) recorder: Arc<Recorder>,
@@ -153,7 +153,7 @@ impl Configs {
         self.writers.lock().insert(config, *node);
         let answer = send(client, call).await;
         let done = self.recorder.now();
-        let outcome = outcome(&answer, self.is_all_tandem || is_invalid);
+        let outcome = outcome(&answer, self.errors_are_refusals || is_invalid);
         let response = match answer {
             Ok(reply) => format!("{} {}", reply.status, String::from_utf8_lossy(&reply.body)),
             Err(ClientError::Refused { status, body, .. }) => format!("{status} {body}"),

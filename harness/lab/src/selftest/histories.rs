@@ -71,7 +71,7 @@ impl Part {
 
     /// The scenario with this part of its load, and with the checks of that part.
     pub(super) fn scenario(self) -> Result<Scenario> {
-        let mut scenario = Scenario::parse("selftest", include_str!("scenario.toml"))?;
+        let mut scenario = Scenario::parse("selftest", include_str!("scenario.toml"))?.strictly();
         scenario.hold.checks.retain(|it| Check::of_name(it).map(Self::judged_by) == Some(self));
         let (whole, load) = (scenario.load.clone(), &mut scenario.load);
         (load.instances, load.rate, load.sweeps, load.registers, load.publishes) = (1, 0, 0.3, 0, 0);

@@ -269,6 +269,8 @@ fn target(name: &str, kinds: &[&str], ready: &[f64], mib: &[u64]) -> Target {
         } else {
             "tandem-server 0.1.0 sha256:77ab…".into()
         },
+        storage: if *kind == "nacos" { "embedded Derby".into() } else { "embedded SQLite".into() },
+        settings: Some(vec![if *kind == "nacos" { "-Xmx512m".into() } else { "tandem.compat=1.4.1".into() }]),
     };
     Target {
         protocol: String::new(),

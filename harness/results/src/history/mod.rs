@@ -167,6 +167,12 @@ pub enum Event {
 pub struct Header {
     /// Name of the scenario.
     pub scenario: String,
+    /// What the scenario does, in one line. Empty up to 0.3.0.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub title: String,
+    /// Why the product does not support a fault of the scenario. Empty if it does.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub unsupported: String,
     /// The target as written on the command line.
     pub target: String,
     /// Kind of each node, in node order: `tandem`, `nacos`, …
@@ -179,6 +185,9 @@ pub struct Header {
     pub services: Vec<String>,
     /// Names of the checks that the scenario demands.
     pub checks: Vec<String>,
+    /// How long an acknowledged change may take to reach every node. Absent for the usual time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub visible_within_us: Option<Us>,
     /// How long all nodes may take to agree after the heal.
     pub agree_within_us: Us,
     /// Maximum time from the last heartbeat of a killed client until no node shows its instance.

@@ -17,8 +17,11 @@ fn verdict(name: &str, check: Check, mut events: Vec<Event>) -> (Verdict, String
     header.checks = vec![name.to_owned()];
     (header.answered_min, header.writes_within_us) = (Some(0.5), 8 * S);
     let judgement = judge(&events).unwrap();
-    assert_eq!(judgement.unready, Vec::<String>::new());
-    (judgement.verdict, judgement.finding(check).unwrap().says().unwrap_or_default())
+    // Where every write is left open, so are those before the fault.
+    assert!(judgement.unready.iter().all(|reason| reason.contains("unwell")), "{:?}", judgement.unready);
+    let finding = judgement.finding(check).unwrap();
+    assert!(finding.is_demanded && (!judgement.unready.is_empty() || judgement.verdict == finding.verdict));
+    (finding.verdict, finding.says().unwrap_or_default())
 }
 
 fn changed(tale: &Tale, change: impl Fn(&mut Event)) -> Vec<Event> {

@@ -23,13 +23,14 @@ fn tale(third: &str, check: Check, lies: &[Lie]) -> Tale {
     tale
 }
 
-/// Whether a mixed cluster with a violation passes beside an official one.
+/// Whether the violation of a mixed cluster is excused by an official cluster of the same run.
 fn is_excused(mixed: &Tale, official: &Tale) -> bool {
     let run = |shape, tale: &Tale| run_at(shape, tale.events());
     let (mut own, mut official) = (run(Shape::Mixed, mixed), run(Shape::Nacos, official));
-    assert!(!own.is_shown_only() && own.verdict() == Verdict::Fail, "{own}");
+    assert!(!own.is_acceptable() && own.verdict() == Verdict::Fail, "{own}");
     compare_runs(&mut [&mut own, &mut official]);
-    own.held()
+    assert_eq!(own.verdict(), Verdict::Fail, "an excuse changes only the exit code");
+    own.is_acceptable()
 }
 
 #[test]
@@ -345,7 +346,7 @@ fn a_run_counts_once_a_tandem_node_takes_a_seat() {
         let what = "node 1 serves the offline instance".to_owned();
         tale.others.extend(is_check_failed.then_some(Event::CheckFailed { at: 50 * S, fault: 0, what }));
         let judged = JudgedRun::of(tale.events()).unwrap();
-        (judged.is_shown_only(), judged.verdict())
+        (judged.is_reference, judged.verdict())
     };
     assert_eq!([run("tandem", false), run("tandem", true)], [(false, Verdict::Pass), (false, Verdict::Fail)]);
     assert_eq!(run("nacos", true), (true, Verdict::Fail));

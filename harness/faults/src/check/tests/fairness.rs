@@ -13,7 +13,7 @@ fn recorded(tale: &Tale) -> Fault {
 fn on_nodes(tale: &Tale, kinds: [&str; 3]) -> Tale {
     let mut tale = tale.clone();
     tale.header.nodes = kinds.map(str::to_owned).into();
-    tale.header.visible_within_us = None;
+    tale.is_strict = false;
     tale
 }
 
@@ -49,7 +49,8 @@ fn a_product_cannot_fail_at_a_fault_that_it_does_not_support() {
 fn a_cluster_that_is_unwell_before_the_fault_has_no_verdict() {
     // The fault begins at 20 s, and node 1 lacks instance 5 at the end of every run.
     let lost = Tale::lying(1, 5, 45, 90, false);
-    let refused = |at| Event::Change(Change { from: 0, to: 1, sent: at * S, done: at * S, is_made: false, shown: None });
+    let refused =
+        |at| Event::Change(Change { from: 0, to: 1, sent: at * S, done: at * S, is_made: false, shown: None });
     for (tale, problem) in [
         (Tale { others: (10..70).map(refused).collect(), ..lost.clone() }, "10 of 10 writes of the probe failed"),
         (Tale { silent: vec![(0, 0, 25)], ..lost.clone() }, "node 0 (tandem) answered no query"),

@@ -10,6 +10,7 @@ use crate::scenario::{JudgedRun, Shape, compare_runs};
 mod configs;
 mod coverage;
 mod excuses;
+mod fairness;
 mod felt;
 mod locks;
 mod order;
@@ -38,6 +39,7 @@ fn judged(tale: &Tale) -> Judgement {
 fn run_at(shape: Shape, events: Vec<Event>) -> JudgedRun {
     let mut run = JudgedRun::of(events).unwrap();
     run.shape = shape;
+    run.is_reference = shape == Shape::Nacos;
     run
 }
 
@@ -120,15 +122,13 @@ fn a_resurrection() {
 }
 
 #[test]
-fn tandem_nodes_alone_have_less_time_for_a_change() {
+fn a_strict_run_has_less_time_for_a_change() {
     // Instance 12 is deregistered at 30 s. Node 1 drops it and shows it again 2 s later.
-    let count = |nodes: [&str; 3]| {
-        let mut tale = Tale::lying(1, 12, 32, 33, true);
-        tale.header.nodes = nodes.map(str::to_owned).to_vec();
+    let count = |is_strict| {
+        let tale = Tale { is_strict, ..Tale::lying(1, 12, 32, 33, true) };
         judged(&tale).finding(Check::NoResurrection).unwrap().count
     };
-    assert_eq!(count(["tandem"; 3]), 1);
-    assert_eq!(count(["tandem", "nacos", "tandem"]), 0);
+    assert_eq!([true, false].map(count), [1, 0]);
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn an_official_members_silence_says_nothing_of_the_others() {
         tale.header.nodes = ["tandem", "nacos", "tandem"].map(str::to_owned).to_vec();
         tale.header.checks = [Check::Agreement, Check::NoLostInstance].map(|it| it.name().to_owned()).to_vec();
         let judged = run_at(Shape::Mixed, tale.events());
-        (!judged.is_shown_only(), judged.verdict())
+        (!judged.is_acceptable(), judged.verdict())
     };
     assert_eq!(held_to(1, &[]), (true, Verdict::Unknown), "it is no pass either");
     assert_eq!(held_to(0, &[]), (true, Verdict::Fail), "a Tandem node's silence is its own");

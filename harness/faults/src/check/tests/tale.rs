@@ -25,6 +25,8 @@ pub(super) enum Fate {
 #[derive(Debug, Clone)]
 pub(super) struct Tale {
     pub(super) header: Header,
+    /// Whether a cluster of Tandem nodes has only a second to show a change, as in a strict run.
+    pub(super) is_strict: bool,
     pub(super) fates: Vec<Fate>,
     /// Deviations from the correct content: node, instance, start and end in s, and whether the node shows the
     /// instance.
@@ -56,6 +58,7 @@ impl Default for Tale {
                 gone_within_us: 35 * S,
                 ..Header::default()
             },
+            is_strict: true,
             fates,
             lies: Vec::new(),
             silent: Vec::new(),
@@ -161,6 +164,10 @@ impl Tale {
         events.extend(self.others.iter().map(|it| (END * S, it.clone())));
         events.sort_by_key(|it| it.0);
         let events = events.into_iter().map(|it| it.1);
-        std::iter::once(Event::Run(self.header.clone())).chain(events).collect()
+        let mut header = self.header.clone();
+        if self.is_strict && header.nodes.iter().all(|kind| kind == "tandem") && self.fault != "become" {
+            header.visible_within_us = Some(S);
+        }
+        std::iter::once(Event::Run(header)).chain(events).collect()
     }
 }

@@ -50,7 +50,7 @@ impl fmt::Display for Shape {
     }
 }
 
-/// A time limit for all targets, or one per shape. Official members are slower, also in mixed clusters.
+/// A time limit for all targets, or one per shape.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(untagged)]
 pub enum Bound {
@@ -86,11 +86,9 @@ pub struct Hold {
     /// Names of the checks.
     pub checks: Vec<String>,
     /// Maximum time from the heal until all nodes agree.
-    #[serde(default = "agree_within")]
-    pub agree_within: Bound,
+    pub agree_within: Option<Bound>,
     /// Maximum time from the last heartbeat of a client until its instance is gone from every node.
-    #[serde(default = "gone_within")]
-    pub gone_within: Bound,
+    pub gone_within: Option<Bound>,
     /// Minimum share of client operations that must be answered after failover, in every phase from the first fault on.
     pub answered: Option<f64>,
     /// Maximum time until a client operation is answered after failover, from the first fault on.
@@ -100,19 +98,6 @@ pub struct Hold {
     /// Whether instances may be missing for no longer than at the official cluster of the same run.
     #[serde(default)]
     pub as_official: bool,
-}
-
-/// After the heal, an official member may bring back an instance or restart its timeout. The instance then expires
-/// after the usual time: 30 s without a heartbeat, 5 s until the next check and 5 until the next verify, and 2 s to the
-/// other nodes (`compat/spec/distro.md` §11, P5–P7).
-fn agree_within() -> Bound {
-    Bound::Each { tandem: Seconds::new(3), nacos: Seconds::new(45), mixed: Seconds::new(45) }
-}
-
-/// 30 s without a heartbeat, up to 5 s until the next check, 2 s to the other nodes, and the time that a new owner may
-/// need to learn of the instance.
-fn gone_within() -> Bound {
-    Bound::All(Seconds::new(45))
 }
 
 impl Hold {

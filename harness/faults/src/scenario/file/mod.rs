@@ -5,6 +5,7 @@
 //! file runs at every target. Invalid scenarios are refused when the file is read, with an error of one sentence.
 
 mod hold;
+mod limits;
 mod load;
 mod seconds;
 mod select;
@@ -20,6 +21,7 @@ use serde::Deserialize;
 use tandem_text::Text;
 
 pub use hold::{Hold, Shape};
+pub use limits::Strict;
 pub(crate) use load::LoadSpec;
 pub use seconds::{Seconds, duration_of};
 pub(crate) use select::Selector;
@@ -67,6 +69,12 @@ pub struct Scenario {
     pub steps: Vec<Step>,
     /// The requirements that are checked.
     pub hold: Hold,
+    /// Further requirements that apply after [`Self::strictly`].
+    #[serde(default)]
+    pub strict: Strict,
+    /// Whether they apply.
+    #[serde(skip)]
+    pub(crate) is_strict: bool,
 }
 
 /// Requirements for the target, beyond those that follow from the steps.
@@ -156,6 +164,7 @@ impl Scenario {
     fn finished(mut self, name: &str) -> Result<Self> {
         name.clone_into(&mut self.name);
         self.check()?;
+        self.clone().strictly().check().context("[strict]")?;
         let written_out = |mut step: Step| {
             let times = step.times.take().unwrap_or(1);
             std::iter::repeat_n(step, times as usize)

@@ -58,6 +58,7 @@ fn a_slip_is_told_in_one_sentence_with_the_right_word() {
         (kill, "[hold]\nchecks = [\"no-zombie\"]\n", "the check \"no-zombie\" needs clients that die"),
         (kill, "[hold]\nchecks = [\"sync-latency\"]\n", "the check \"sync-latency\" needs a probe"),
         (kill, "[hold]\nchecks = [\"no-lost-config\"]\n", "needs configurations"),
+        (kill, &format!("{HOLD}[strict]\nchecks = [\"no-zombi\"]\n"), "did you mean \"no-zombie\"?"),
         (kill, "[lode]\nservices = 1\n[hold]\nchecks = [\"agreement\"]\n", "did you mean \"load\"?"),
     ] {
         let text = told(steps, rest);
@@ -75,8 +76,37 @@ fn a_time_has_a_unit_or_is_in_seconds() {
     let step = &scenario.steps[0];
     assert_eq!((step.by, step.lasts), (Some(-3600.0), Some(Seconds::new(90))));
     assert_eq!(step.after.unwrap().get(), Duration::from_millis(500));
-    assert_eq!(scenario.hold.agree_within.of(Shape::Tandem), Seconds::new(2));
-    assert_eq!(scenario.hold.gone_within.of(Shape::Tandem), Seconds::new(60));
+    let limits = scenario.limits(Shape::Tandem);
+    assert_eq!((limits.agree_within.as_secs(), limits.gone_within.as_secs()), (2, 60));
+}
+
+#[test]
+fn every_scenario_of_the_project_gives_every_product_the_same_limits() {
+    for scenario in Scenario::all(&folder()).unwrap() {
+        let limits = scenario.limits(Shape::Tandem);
+        assert_eq!([limits; 2], [Shape::Nacos, Shape::Mixed].map(|shape| scenario.limits(shape)), "{}", scenario.name);
+        let has_fault = scenario.steps.iter().any(|step| step.action != Action::Heal);
+        let outlasts_nacos_timer = limits.agree_within.min(limits.gone_within) > Duration::from_secs(180);
+        assert!(outlasts_nacos_timer || !has_fault, "{}", scenario.name);
+    }
+}
+
+#[test]
+fn a_strict_run_has_more_checks_and_never_a_longer_limit() {
+    let steps = "step = [{ do = 'heal' }]\n";
+    let requirements = "hold = { checks = ['agreement'], gone-within = 20 }\n\
+                        strict = { checks = ['no-resurrection'], gone-within = { tandem = 10, nacos = 30, mixed = 30 } }";
+    let usual = Scenario::parse("x", &format!("{HEAD}{steps}{requirements}")).unwrap();
+    let strict = usual.clone().strictly();
+    assert_eq!(usual.hold.checks, ["agreement"]);
+    assert_eq!(strict.hold.checks, ["agreement", "no-resurrection"]);
+    let seconds = |scenario: &Scenario, shape| {
+        let limits = scenario.limits(shape);
+        [Some(limits.agree_within), Some(limits.gone_within), limits.visible_within].map(|it| Some(it?.as_secs()))
+    };
+    assert_eq!(seconds(&usual, Shape::Tandem), [Some(240), Some(20), None]);
+    assert_eq!(seconds(&strict, Shape::Tandem), [Some(3), Some(10), Some(1)]);
+    assert_eq!(seconds(&strict, Shape::Nacos), [Some(45), Some(20), None]);
 }
 
 #[test]
