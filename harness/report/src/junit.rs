@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use tandem_results::cases::Likeness;
-use tandem_results::{CaseResult, Conformance, Fault, Outcome, Results, Run, VERIFY};
+use tandem_results::{CaseResult, Conformance, Fault, NOT_PLANNED, Outcome, Results, Run, VERIFY};
 
 use super::render::Renderer;
 use super::sections::cases;
@@ -74,8 +74,9 @@ pub(crate) fn junit(results: &Results, renderer: &Renderer) -> anyhow::Result<St
     for fault in &results.faults {
         add(&fault.target, "faults", of_fault(fault));
     }
-    for skipped in results.skipped.iter().filter(|skipped| skipped.is_failure()) {
-        add("run", "measurements", Test::new(&skipped.what, Outcome::Fail, &skipped.reason, String::new()));
+    for skipped in results.skipped.iter().filter(|skipped| skipped.reason != NOT_PLANNED) {
+        let outcome = if skipped.is_failure() { Outcome::Fail } else { Outcome::Skip };
+        add("run", "measurements", Test::new(&skipped.what, outcome, &skipped.reason, String::new()));
     }
     let suites = suites.into_iter().map(|((target, area), tests)| Suite { target, area, tests }).collect();
     let reference = results.conformance.as_ref().map_or("", |conformance| &conformance.reference);
@@ -102,5 +103,8 @@ fn of_case(case: &CaseResult, conformance: &Conformance, is_informative: bool) -
 fn of_fault(fault: &Fault) -> Test {
     let events = fault.timeline.iter().map(|event| format!("{:.1} s: {}", event.at_ms / 1000.0, event.event));
     let detail: Vec<String> = fault.violations.iter().cloned().chain(events).collect();
-    Test::new(&fault.scenario, fault.outcome, fault.violations.first().map_or("", String::as_str), detail.join("\n"))
+    let outcome = if fault.outcome != Outcome::Pass && fault.is_acceptable() { Outcome::Skip } else { fault.outcome };
+    let reasons = [&fault.unsupported, &fault.exemption].into_iter().filter(|reason| !reason.is_empty());
+    let message = Vec::from_iter(reasons.chain(fault.violations.first()).map(String::as_str)).join(": ");
+    Test::new(&fault.scenario, outcome, &message, detail.join("\n"))
 }

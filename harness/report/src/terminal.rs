@@ -139,7 +139,7 @@ fn failures(results: &Results) -> Vec<String> {
             ids.join(", ")
         ));
     }
-    for fault in results.faults.iter().filter(|fault| fault.outcome != Outcome::Pass) {
+    for fault in results.faults.iter().filter(|fault| matches!(fault.outcome, Outcome::Fail | Outcome::Error)) {
         failures.push(format!("{} at {}: {}", fault.scenario, fault.target, Cell::verdict(fault.outcome).text));
     }
     for group in figures::groups(results) {

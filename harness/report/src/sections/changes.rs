@@ -1,10 +1,10 @@
 //! What gets better and what gets worse: a sentence for each figure, with its samples and its caveat.
 
 use tandem_results::experiments::{burst, latency, memory, notify, startup};
-use tandem_results::{Fault, Outcome, Results, TUNED};
+use tandem_results::{Results, TUNED};
 
 use super::decision::{Pair, Question};
-use super::faults::{self, Felt};
+use super::fault_changes;
 use super::language::{Language, say};
 use super::measurements::is_incidental;
 use crate::catalogue::larger_is_better;
@@ -14,8 +14,6 @@ use crate::{format, headlines};
 
 /// The most figures of a run without headline figures.
 const FIGURES_MAX: usize = 8;
-/// The most scenarios with a sentence. Those that get worse come first.
-const SCENARIOS_MAX: usize = 4;
 /// Without an interval, two figures must differ by this factor to count as different.
 const FACTOR_MIN: f64 = 2.0;
 /// The heap of the official start script, MiB.
@@ -31,7 +29,7 @@ pub(super) enum Change {
 
 impl Change {
     /// The change of a single figure of which less is better.
-    fn of(own: f64, reference: f64) -> Self {
+    pub(super) fn of(own: f64, reference: f64) -> Self {
         if own > reference * FACTOR_MIN {
             Self::Worse
         } else if reference > own * FACTOR_MIN {
@@ -47,12 +45,7 @@ pub(super) fn of(question: &Question<'_>, groups: &[Group], language: Language) 
     let (results, Some(pair)) = (question.results, question.pair) else { return Vec::new() };
     let figures =
         shown(groups).into_iter().filter_map(|(label, group)| figure(results, pair, (&label, group), language));
-    let of_candidate = results.faults.iter().filter(|fault| fault.target == pair.candidate.target);
-    let mut scenarios: Vec<_> = of_candidate.filter_map(|fault| scenario(results, pair, fault, language)).collect();
-    scenarios.sort_by_key(|(change, _)| *change);
-    let worse = scenarios.iter().filter(|(change, _)| *change == Change::Worse).count();
-    scenarios.truncate(SCENARIOS_MAX.max(worse));
-    figures.chain(scenarios).collect()
+    figures.chain(fault_changes::of(results, pair, language)).collect()
 }
 
 /// The headline figures, or else the first others. Start-up and memory alone say nothing about the subject of a run.
@@ -155,29 +148,4 @@ fn caveat(results: &Results, pair: Pair<'_>, group: &Group, language: Language) 
         }
         _ => say!(language, "Servers and load generator share {cores} cores.", "服务器与负载生成器共用 {cores} 个核。"),
     }
-}
-
-fn scenario(results: &Results, pair: Pair<'_>, own: &Fault, language: Language) -> Option<(Change, Cell)> {
-    let other =
-        results.faults.iter().find(|fault| fault.scenario == own.scenario && fault.target == pair.reference.target)?;
-    let (felt, felt_before) = (Felt::of(own), Felt::of(other));
-    let change = match (own.outcome, other.outcome) {
-        (Outcome::Pass, Outcome::Fail) => Change::Better,
-        (Outcome::Fail, Outcome::Pass) => Change::Worse,
-        (Outcome::Pass, Outcome::Pass) | (Outcome::Fail, Outcome::Fail) => {
-            let pairs = felt.harms().into_iter().zip(felt_before.harms());
-            pairs.map(|(own, other)| Change::of(own, other)).min().unwrap_or(Change::Unclear)
-        }
-        _ => Change::Unclear,
-    };
-    let (name, now, before) = (&own.scenario, felt.words(language), felt_before.words(language));
-    let (verdict, verdict_before) = (faults::verdict(own.outcome, language), faults::verdict(other.outcome, language));
-    let sentence = say!(language, "Fault {name}: {verdict}; {now}.", "故障 {name}：{verdict}；{now}。");
-    let reference = headlines::product_name(results, &pair.reference.target);
-    let note = say!(
-        language,
-        "{reference}: {verdict_before}; {before}. One run each.",
-        "{reference}：{verdict_before}；{before}。各运行一次。"
-    );
-    Some((change, Cell::new(sentence).note(note).link(faults::link(own))))
 }

@@ -1,10 +1,10 @@
-//! The first page, for whoever decides whether a server replaces real Nacos. It answers five questions.
+//! The first page, for whoever decides whether a server replaces real Nacos.
 
 use tandem_results::{Results, Target, quoted};
 
 use super::changes::{self, Change};
 use super::language::{Language, say};
-use super::{gaps, losses};
+use super::{drawbacks, gaps, losses, setup};
 use crate::compatibility::{self, Server};
 use crate::figures::{self, Group};
 use crate::page::{Block, Cell, Translation};
@@ -92,9 +92,16 @@ fn blocks(question: &Question<'_>, groups: &[Group], language: Language) -> Vec<
             Block::text(language.pick("This run measured no speed and no fault.", "本次运行未测量速度，也未注入故障。"))
         }
     };
-    let mut blocks =
-        vec![Block::heading(language.pick("What gets better", "哪些会变好")), or_nothing(listed(Change::Better))];
+    let mut blocks = vec![Block::heading(language.pick("What was measured", "测量对象"))];
+    blocks.push(Block::List(setup::summary(question, language)));
+    blocks
+        .extend([Block::heading(language.pick("What gets better", "哪些会变好")), or_nothing(listed(Change::Better))]);
     blocks.extend([Block::heading(language.pick("What gets worse", "哪些会变差")), or_nothing(listed(Change::Worse))]);
+    let drawbacks = drawbacks::of(question, language);
+    if !drawbacks.is_empty() {
+        let heading = language.pick("Known drawbacks that this run did not measure", "本次未测量的已知缺点");
+        blocks.extend([Block::heading(heading), Block::List(drawbacks)]);
+    }
     let unclear = listed(Change::Unclear);
     if !unclear.is_empty() {
         blocks
@@ -103,7 +110,8 @@ fn blocks(question: &Question<'_>, groups: &[Group], language: Language) -> Vec<
     blocks.push(Block::heading(language.pick("What stops working", "哪些将无法使用")));
     blocks.extend(losses::blocks(question, language));
     blocks.push(Block::heading(language.pick("What was not tested", "哪些没有测试")));
-    blocks.push(Block::List(gaps::of(question, groups, language)));
+    let gaps = setup::missing_database(question, language).into_iter().chain(gaps::of(question, groups, language));
+    blocks.push(Block::List(gaps.collect()));
     blocks.push(Block::heading(language.pick("The next command", "下一条命令")));
     blocks.extend(next_command(question, language));
     blocks

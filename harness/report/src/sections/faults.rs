@@ -3,7 +3,8 @@
 use indexmap::IndexSet;
 use tandem_results::{Fault, FaultCheck, FaultFigure, Outcome, Results, unseen_bugs};
 
-use super::language::{Language, say};
+use super::findings::{self, Observation};
+use super::language::Language;
 use super::{target_cell, timeline};
 use crate::format;
 use crate::page::{Block, Cell, Section, Table, Tone, anchor};
@@ -15,12 +16,12 @@ const OPEN_MAX: usize = 6;
 /// What clients felt in a scenario.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Felt {
-    requests: u64,
+    pub(super) requests: u64,
     /// The requests that the first server did not serve. Official clients then try the next one.
-    unanswered: u64,
+    pub(super) unanswered: u64,
     /// The most live instances that a node lacked at one time.
-    missing: u64,
-    lost: u64,
+    pub(super) missing: u64,
+    pub(super) lost: u64,
     recovery_ms: Option<f64>,
     unrecovered_ms: Option<f64>,
 }
@@ -37,47 +38,40 @@ impl Felt {
         }
     }
 
-    /// The figures of which less is better. Each has a floor, below which one run cannot tell two targets apart.
-    pub(super) fn harms(self) -> [f64; 4] {
-        let unanswered = self.unanswered as f64 / self.requests.max(1) as f64;
-        let recovery_ms = self.recovery_ms.or(self.unrecovered_ms).unwrap_or_default();
-        [self.lost as f64, unanswered.max(0.01), (self.missing as f64).max(1.0), recovery_ms.max(1000.0)]
-    }
-
-    pub(crate) fn words(self, language: Language) -> String {
+    fn words(self) -> String {
         let Self { unanswered, missing, lost, .. } = self;
         let requests = format::count(self.requests);
         let mut parts = vec![
-            say!(
-                language,
-                "{unanswered} of {requests} requests failed at their first node",
-                "{requests} 个请求中有 {unanswered} 个在首选节点失败"
-            ),
-            say!(language, "at most {missing} instances missing", "最多缺少 {missing} 个实例"),
+            format!("{unanswered} of {requests} requests failed at their first node"),
+            format!("at most {missing} instances missing"),
         ];
-        parts.extend(
-            (lost > 0).then(|| say!(language, "{lost} acknowledged writes lost", "丢失 {lost} 次已确认的写入")),
-        );
-        if let Some(ms) = self.recovery_ms {
-            let time = format::value(ms, "ms");
-            parts.push(match ms > 0.0 {
-                true => say!(language, "all nodes agree {time} after its end", "故障结束 {time} 后所有节点一致"),
-                false => say!(language, "all nodes agree at its end", "故障结束时所有节点已一致"),
-            });
+        parts.extend((lost > 0).then(|| format!("{lost} acknowledged writes lost")));
+        parts.extend(self.recovery());
+        parts.join(", ")
+    }
+
+    /// How long the nodes took to agree after the fault, in words.
+    pub(crate) fn recovery(self) -> Option<String> {
+        match (self.recovery_ms, self.unrecovered_ms) {
+            (Some(ms), _) if ms > 0.0 => Some(format!("recovered after {}", format::value(ms, "ms"))),
+            (Some(_), _) => Some("recovered at once".to_owned()),
+            (None, watched) => watched.map(|ms| format!("not recovered after {}", format::value(ms, "ms"))),
         }
-        if let Some(time) = self.unrecovered_ms.map(|ms| format::value(ms, "ms")) {
-            parts.push(say!(language, "no agreement within {time}", "{time} 内未达成一致"));
-        }
-        parts.join(language.pick(", ", "，"))
     }
 }
 
-pub(super) fn verdict(outcome: Outcome, language: Language) -> &'static str {
+pub(crate) fn verdict(outcome: Outcome, language: Language) -> &'static str {
     match outcome {
         Outcome::Pass => language.pick("pass", "通过"),
         Outcome::Fail => language.pick("fail", "未通过"),
-        _ => language.pick("unknown", "无法判定"),
+        Outcome::Skip => language.pick("not supported", "不支持"),
+        Outcome::Kept | Outcome::Error => language.pick("unknown", "无法判定"),
     }
+}
+
+/// The verdict on a scenario with its colour.
+pub(crate) fn verdict_cell(outcome: Outcome) -> Cell {
+    Cell { text: verdict(outcome, Language::English).to_owned(), ..Cell::verdict(outcome) }
 }
 
 fn id(fault: &Fault) -> String {
@@ -95,11 +89,28 @@ pub(super) fn section(results: &Results) -> Section {
     for scenario in scenarios {
         blocks.extend(unseen_bugs(&results.faults, scenario).map(|says| Block::note(&format!("{scenario}: {says}."))));
     }
+    for target in &results.targets {
+        let findings = findings_of(results, &target.target);
+        if !findings.is_empty() {
+            blocks.push(Block::heading(&format!("Findings on {}", target.target)));
+            blocks.extend(findings);
+        }
+    }
     for fault in &results.faults {
         let is_open = results.faults.len() <= OPEN_MAX || fault.outcome != Outcome::Pass;
         blocks.push(Block::Panel { section: panel(fault), is_open });
     }
     Section::new("faults", "Faults", blocks)
+}
+
+fn findings_of(results: &Results, target: &str) -> Vec<Block> {
+    let mut observations = Vec::new();
+    for fault in results.faults.iter().filter(|fault| fault.target == target) {
+        let violations = findings::violated(fault);
+        observations.extend(violations.map(|check| Observation::of_violation(results, fault, check, link(fault))));
+        observations.extend(Observation::of_recovery(results, fault, link(fault)));
+    }
+    findings::blocks(&observations)
 }
 
 /// A figure of a run in a table: the title of its column, and its text if the run has measured it.
@@ -112,7 +123,7 @@ const FAILED: Column = ("Failed at the first node", |fault| {
 const MISSING: Column = ("Missing at most", |fault| Some(format::count(Felt::of(fault).missing)));
 const LOST: Column = ("Lost", |fault| Some(format::count(fault.lost_acked)));
 const RESURRECTED: Column = ("Resurrected", |fault| Some(format::count(fault.resurrected)));
-const AGREED: Column = ("All agree after", |fault| {
+pub(crate) const AGREED: Column = ("All agree after", |fault| {
     let never = fault.unrecovered_ms.map(|ms| format!("more than {}", format::value(ms, "ms")));
     fault.recovery_ms.map(precision::polled).or(never)
 });
@@ -127,13 +138,13 @@ const STALE: Column = ("Stale configurations", |fault| {
 pub(crate) const FELT: [Column; 6] = [FAILED, PAUSED, KEPT, LACKED, STALE, AGREED];
 
 fn longest(fault: &Fault, what: &str) -> Option<String> {
-    fault.figures.iter().find(|figure| figure.what == what).map(|figure| format::value(figure.max, "ms"))
+    fault.figure(what).map(|figure| format::value(figure.max, "ms"))
 }
 
 /// The verdicts, and what subscribers and publishers felt. Both tables have a row for each scenario at each target.
 pub(crate) fn tables(results: &Results) -> impl Iterator<Item = Block> {
     let names = |fault: &Fault| vec![Cell::new(&fault.scenario).link(link(fault)), target_cell(results, &fault.target)];
-    let with_verdict = |fault: &Fault| [names(fault), vec![Cell::verdict(fault.outcome)]].concat();
+    let with_verdict = |fault: &Fault| [names(fault), vec![verdict_cell(fault.outcome)]].concat();
     let faults = Vec::from_iter(&results.faults);
     let counts = [FAILED, MISSING, LOST, RESURRECTED, AGREED];
     let verdicts = table(&faults, &["Scenario", "Target", "Verdict"], with_verdict, &counts);
@@ -157,7 +168,11 @@ pub(crate) fn table(
 }
 
 fn panel(fault: &Fault) -> Section {
-    let mut blocks = vec![Block::Text(Cell::verdict(fault.outcome).note(Felt::of(fault).words(Language::English)))];
+    let mut blocks = vec![Block::Text(verdict_cell(fault.outcome).note(Felt::of(fault).words()))];
+    let terms = terms(fault);
+    if !terms.is_empty() {
+        blocks.push(Block::note(&terms.join(" ")));
+    }
     if !fault.violations.is_empty() {
         blocks.push(Block::lines(&fault.violations));
     }
@@ -172,6 +187,21 @@ fn panel(fault: &Fault) -> Section {
         blocks.push(Block::note(&format!("The history is {}, in the folder of the run.", fault.history)));
     }
     Section::new(&id(fault), &format!("{} at {}", fault.scenario, fault.target), blocks)
+}
+
+/// What the scenario does, and by which rules the run was judged.
+fn terms(fault: &Fault) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for text in [&fault.title, &fault.unsupported].into_iter().filter(|text| !text.is_empty()) {
+        sentences.push(format!("{text}."));
+    }
+    if let Some(ms) = fault.deadline_ms {
+        sentences.push(format!("The nodes had {} to agree after the fault.", format::value(ms, "ms")));
+    }
+    if !fault.exemption.is_empty() {
+        sentences.push(format!("The verdict does not affect the exit code, because {}.", fault.exemption));
+    }
+    sentences
 }
 
 /// A check that is not demanded is only a measurement, so it cannot fail.

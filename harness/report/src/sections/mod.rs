@@ -1,10 +1,11 @@
 //! Builds the page of a run, section by section.
 //!
-//! - `decision`: the first page, made of `changes`, `losses` and `gaps`, in each `language`
+//! - `decision`: the first page, made of `setup`, `changes`, `fault_changes`, `drawbacks`, `losses` and `gaps`, in each
+//!   `language`
 //! - `counts`: how compatible each server is; `cases`: every case, and a panel for each difference; `upgrade`: what breaks
 //!   between two versions of Nacos
 //! - `measurements`: latencies, rates and sizes; `requests`: the CPU time of each kind of request
-//! - `faults`: scenarios, each with its `timeline`
+//! - `faults`: scenarios, each with its `timeline`; `findings`: what they show, by cause
 //! - `verdicts`: the tables of `verify`, official clients, generated requests and attacks
 //! - `about`: what was skipped, the method, and the command
 
@@ -13,12 +14,16 @@ pub(crate) mod cases;
 mod changes;
 pub(crate) mod counts;
 pub(crate) mod decision;
+mod drawbacks;
+mod fault_changes;
 pub(crate) mod faults;
+pub(crate) mod findings;
 mod gaps;
 pub(crate) mod language;
 pub(crate) mod losses;
 pub(crate) mod measurements;
 pub(crate) mod requests;
+mod setup;
 mod timeline;
 pub(crate) mod upgrade;
 pub(crate) mod verdicts;
@@ -46,7 +51,8 @@ pub(crate) fn report(results: &Results, comparison: Option<&Comparison>) -> anyh
         [verdicts::clients, verdicts::random, verdicts::attacks, verdicts::expiry].map(|section| section(results)),
     );
     sections.extend(results.conformance.iter().map(cases::section));
-    sections.extend([about::skipped(results), about::method(results, &groups), about::repeat(results)]);
+    sections.extend([about::skipped(results), setup::section(results)]);
+    sections.extend([about::method(results, &groups), about::repeat(results)]);
     sections.retain(|section| !section.blocks.is_empty());
     Ok(Page {
         title: headlines::title(results),

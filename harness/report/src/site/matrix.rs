@@ -6,12 +6,13 @@
 use std::collections::BTreeSet;
 
 use indexmap::IndexMap;
-use tandem_results::{Fault, FaultCheck, Outcome, Results, quoted};
+use tandem_results::{Fault, FaultCheck, NOT_SUPPORTED, Outcome, Results, quoted};
 
 use super::pages::{page, report_of};
 use crate::conditions;
 use crate::page::{Block, Cell, Page, Section, Table, Tone, anchor};
-use crate::sections::faults;
+use crate::sections::faults::{self, Felt};
+use crate::sections::findings::{self, Observation};
 use crate::sections::language::Language;
 
 const FIGURES: &str = "Times count from the first fault on, and each is the longest of its run. Publishes are paused while a node \
@@ -29,11 +30,6 @@ pub(crate) struct Played<'a> {
 impl<'a> Played<'a> {
     fn link(self) -> String {
         format!("{}{}", report_of(self.results), faults::link(self.fault))
-    }
-
-    fn violated(self) -> impl Iterator<Item = &'a FaultCheck> {
-        let has_failed = self.fault.outcome == Outcome::Fail;
-        self.fault.checks.iter().filter(move |check| has_failed && check.is_demanded && check.outcome == Outcome::Fail)
     }
 }
 
@@ -80,8 +76,8 @@ impl<'a> Matrix<'a> {
     fn findings(&self, scenario: &'a str, target: &'a str) -> Vec<(Played<'a>, &'a FaultCheck)> {
         let mut by_check = IndexMap::<&str, Vec<_>>::new();
         for played in self.repetitions(scenario, target) {
-            for check in
-                played.violated().filter(|_| conditions::disturbances(played.results, Language::English).is_empty())
+            for check in findings::violated(played.fault)
+                .filter(|_| conditions::disturbances(played.results, Language::English).is_empty())
             {
                 by_check.entry(&check.check).or_default().push((played, check));
             }
@@ -96,14 +92,19 @@ impl<'a> Matrix<'a> {
         let Some(shown) = failures.first().copied().or(runs.first()) else {
             let what = format!("{scenario} at {target}");
             let skipped = self.runs.iter().flat_map(|results| &results.skipped).find(|skipped| skipped.what == what);
-            return Cell::new("not run").tone(Tone::Faint).note(skipped.map_or("", |skipped| &skipped.reason));
+            let reason = skipped.map_or("", |skipped| &skipped.reason);
+            return match reason.strip_prefix(NOT_SUPPORTED) {
+                Some(lack) => faults::verdict_cell(Outcome::Skip).note(lack),
+                None => Cell::new("not run").tone(Tone::Faint).note(reason),
+            };
         };
         let verdict = match shown.fault.outcome {
             Outcome::Fail if self.findings(scenario, target).is_empty() => Cell::new("not confirmed")
                 .tone(Tone::Unsure)
                 .note(format!("{} of {} runs failed", failures.len(), runs.len())),
             Outcome::Error => Cell::verdict(Outcome::Error).note(shown.fault.violations.first().map_or("", |it| it)),
-            outcome => Cell::verdict(outcome),
+            Outcome::Skip => faults::verdict_cell(Outcome::Skip).note(&shown.fault.unsupported),
+            outcome => Cell::verdict(outcome).note(Felt::of(shown.fault).recovery().unwrap_or_default()),
         };
         verdict.link(shown.link())
     }
@@ -128,15 +129,22 @@ impl<'a> Matrix<'a> {
         let held = Vec::from_iter(self.scenarios.iter().copied().filter(has_held));
         let mut blocks = vec![Block::heading(target)];
         blocks.extend((!held.is_empty()).then(|| Block::text(&format!("Every check held in: {}.", held.join(", ")))));
+        let mut observations = Vec::new();
+        let mut with_findings = Vec::new();
         for scenario in &self.scenarios {
-            let findings = self.findings(scenario, target);
-            for (played, check) in &findings {
-                let evidence = check.violations.first().map_or("", |violation| &violation.says);
-                let finding = Cell::new(format!("{scenario} violates {}", check.check));
-                blocks.push(Block::Text(finding.note(evidence).link(played.link())));
+            let count = observations.len();
+            for (played, check) in self.findings(scenario, target) {
+                observations.push(Observation::of_violation(played.results, played.fault, check, played.link()));
             }
-            let command = format!("tandem fault {} {}", quoted(scenario), quoted(target));
-            blocks.extend((!findings.is_empty()).then_some(Block::Code(command)));
+            let newest = self.newest(scenario, target);
+            observations.extend(newest.and_then(|it| Observation::of_recovery(it.results, it.fault, it.link())));
+            if observations.len() > count {
+                with_findings.push(quoted(scenario));
+            }
+        }
+        blocks.extend(findings::blocks(&observations));
+        if !with_findings.is_empty() {
+            blocks.push(Block::Code(format!("tandem fault {} {}", with_findings.join(" "), quoted(target))));
         }
         blocks
     }
@@ -147,14 +155,16 @@ impl<'a> Matrix<'a> {
             newest.map(|played| (played.fault, (&played.fault.target, played.link()))).unzip();
         let texts = |fault: &Fault| {
             let link = links.get(&fault.target).cloned().unwrap_or_default();
-            vec![Cell::new(&fault.target).link(link), Cell::verdict(fault.outcome)]
+            vec![Cell::new(&fault.target).link(link), faults::verdict_cell(fault.outcome)]
         };
         let table = faults::table(&runs, &["Target", "Newest run"], texts, &faults::FELT);
-        Section::new(&anchor("figures", scenario), scenario, Vec::from_iter(table))
+        let title = runs.iter().find(|fault| !fault.title.is_empty()).map(|fault| Block::text(&fault.title));
+        Section::new(&anchor("figures", scenario), scenario, title.into_iter().chain(table).collect())
     }
 
     pub(super) fn page(&self) -> Page {
-        let rule = "A verdict links its timeline. It is \"fail\" only if a second run has violated the same check.";
+        let rule = "A verdict links its timeline. It is \"fail\" only if a second run has violated the same check. \
+            Every product has the same time to recover, so a slow recovery is a pass with its time.";
         let verdicts = match self.verdicts().block() {
             Some(table) => vec![table, Block::note(rule)],
             None => vec![Block::text("No run of tandem fault is published here.")],

@@ -26,7 +26,7 @@ fn answer(results: &Results, heading: &str) -> String {
 }
 
 #[test]
-fn a_real_run_answers_five_questions() {
+fn the_first_page_of_a_real_run() {
     insta::assert_snapshot!("first-page", first_page(&overview()));
 }
 
@@ -38,7 +38,7 @@ fn a_slower_candidate_gets_worse() {
     }
     results.faults.iter_mut().filter(|fault| fault.target == "3xtandem").for_each(|fault| fault.lost_acked = 2);
     let worse = answer(&results, "What gets worse");
-    assert!(worse.contains("Push latency") && worse.contains("2 acknowledged writes lost"), "{worse}");
+    assert!(worse.contains("Push latency") && worse.contains("acknowledged writes lost, 2 versus 0"), "{worse}");
     assert!(!answer(&results, "What gets better").contains("Push latency"));
 }
 
@@ -75,4 +75,33 @@ fn warnings_are_told_in_both_languages() {
     assert_eq!((english.matches("Warning.").count(), chinese.matches("警告：").count()), (3, 3));
     assert!(english.contains("90 % of 2 cores in use") && chinese.contains("2 个核的使用率为 90 %"), "{chinese}");
     assert!(!html(&results).split("class=\"first-page\"").next().unwrap().contains("class=\"banner\""));
+}
+
+#[test]
+fn each_figure_of_a_fault_is_judged_by_itself() {
+    let results = overview();
+    let better = answer(&results, "What gets better");
+    assert!(better.contains("convergence after the fault, 0 ms versus 5.13 s"), "{better}");
+    assert!(!better.contains("requests that fail"), "none failed on either side: {better}");
+}
+
+#[test]
+fn the_first_page_names_storage_build_and_unmeasured_drawbacks() {
+    let mut results = overview();
+    for node in results.targets.iter_mut().flat_map(|target| &mut target.nodes) {
+        node.storage = if node.kind == "nacos" { "embedded Derby" } else { "embedded SQLite" }.into();
+        node.settings = Some(vec!["db.pool.config.connectionTimeout=30000".into()]);
+    }
+    let measured = answer(&results, "What was measured");
+    for fact in ["embedded Derby", "embedded SQLite", "a third party's rebuild", "org.jeecgframework.nacos"] {
+        assert!(measured.contains(fact), "{fact}: {measured}");
+    }
+    assert!(answer(&results, "What was not tested").contains("Clusters on MySQL"));
+    assert!(markdown(&results).contains("db.pool.config.connectionTimeout=30000"));
+
+    let publishes_stop = "publishes stop while most nodes are down";
+    assert!(answer(&results, "Known drawbacks").contains(publishes_stop));
+    results.faults.iter_mut().for_each(|fault| fault.scenario = "majority-down".into());
+    results.targets.iter_mut().flat_map(|target| &mut target.nodes).for_each(|node| node.storage = "MariaDB".into());
+    assert!(!first_page(&results).contains(publishes_stop) && !first_page(&results).contains("Clusters on MySQL"));
 }

@@ -4,7 +4,7 @@ use tandem_results::Outcome;
 
 use super::figures::{RUNS, compare_parts, markdown_table};
 use crate::format;
-use crate::sections::faults::{Column, KEPT, LACKED, PAUSED};
+use crate::sections::faults::{AGREED, Column, KEPT, LACKED, PAUSED};
 use crate::sections::language::Language;
 use crate::site::matrix::Matrix;
 
@@ -35,16 +35,20 @@ fn figures<'a>(matrix: &Matrix<'a>, scenario: &'a str, columns: &[Column]) -> Ce
     })
 }
 
+/// The verdict on a scenario, with the time that the target took to recover.
+fn verdict<'a>(matrix: &Matrix<'a>, scenario: &'a str, target: &'a str) -> String {
+    let verdict = matrix.verdict(scenario, target).text;
+    let supported = matrix.newest(scenario, target).filter(|played| played.fault.outcome != Outcome::Skip);
+    match supported.and_then(|played| AGREED.1(played.fault)) {
+        Some(time) => format!("{verdict} ({})", time.replace("< 1 poll", "at once")),
+        None => verdict,
+    }
+}
+
 /// The table of the READMEs.
 pub(super) fn headlines(language: Language) -> String {
     let matrix = Matrix::of(&RUNS);
-    let passed = TARGETS.map(|(target, _)| {
-        let played = Vec::from_iter(matrix.scenarios.iter().filter(|it| matrix.newest(it, target).is_some()));
-        let passes = played.iter().filter(|it| matrix.verdict(it, target).text == "pass").count();
-        format!("{passes} / {}", played.len())
-    });
     let rows = [
-        (language.pick("Scenarios passed", "通过的场景"), passed),
         (
             language.pick("Two nodes are down: publishes pause", "两个节点宕机：配置发布暂停"),
             figures(&matrix, "majority-down", &[PAUSED]),
@@ -61,7 +65,7 @@ pub(super) fn headlines(language: Language) -> String {
 fn the_analysis_has_the_verdicts_and_figures_of_the_published_runs() {
     let matrix = Matrix::of(&RUNS);
     let scenarios = || matrix.scenarios.iter().copied();
-    let verdicts = scenarios().map(|scenario| (scenario, TARGETS.map(|it| matrix.verdict(scenario, it.0).text)));
+    let verdicts = scenarios().map(|scenario| (scenario, TARGETS.map(|it| verdict(&matrix, scenario, it.0))));
     let times = scenarios().map(|scenario| (scenario, figures(&matrix, scenario, &[PAUSED, KEPT, LACKED])));
     let runs = RUNS.iter().filter(|it| it.run.profile == "fault").map(|it| it.run.id.as_str());
     let runs = format!("\nRuns: {}.\n", Vec::from_iter(runs).join(", "));

@@ -1,7 +1,8 @@
 //! The verdicts of a site's page on faults.
 
-use tandem_results::{Fault, FaultCheck, Outcome, Results, Skipped};
+use tandem_results::{Fault, FaultCheck, Outcome, Results, Skipped, Target, TargetNode};
 
+use super::markdown;
 use crate::site::matrix::Matrix;
 
 /// A run in which this check has failed, if any.
@@ -46,4 +47,33 @@ fn a_cell_without_a_run_has_the_reason() {
     results.skipped.push(Skipped { what: "s at u".into(), reason: "it has no database".into() });
     let cell = Matrix::of(std::slice::from_ref(&results)).verdict("s", "u");
     assert_eq!([cell.text, cell.note], ["not run", "it has no database"]);
+}
+
+#[test]
+fn what_a_product_does_not_offer_is_not_supported() {
+    let mut results = run(None);
+    results.skipped.push(Skipped { what: "s at u".into(), reason: "not supported: it has no locks".into() });
+    results.faults[0].outcome = Outcome::Skip;
+    results.faults[0].unsupported = "its manual rules this out".into();
+    let matrix = Matrix::of(std::slice::from_ref(&results));
+    for (target, reason) in [("u", "it has no locks"), ("t", "its manual rules this out")] {
+        let cell = matrix.verdict("s", target);
+        assert_eq!([cell.text, cell.note], ["not supported", reason]);
+    }
+}
+
+#[test]
+fn scenarios_with_one_cause_are_one_finding_with_its_remedy() {
+    let mut results = run(Some("no-lost-instance"));
+    let node = TargetNode { kind: "nacos".into(), version: "2.3.2".into(), ..TargetNode::default() };
+    results.targets.push(Target { target: "t".into(), nodes: vec![node], ..Target::default() });
+    results.faults[0].scenario = "all-restart".into();
+    for scenario in ["disk-lost", "leader-dead", "majority-down", "node-frozen"] {
+        let slow = Fault { scenario: scenario.into(), recovery_ms: Some(180_000.0), ..run(None).faults.remove(0) };
+        results.faults.push(slow);
+    }
+    let report = markdown(&results);
+    assert_eq!(report.matches("nacos.naming.client.expired.time").count(), 1, "{report}");
+    assert_eq!(report.matches("Fixed in Nacos 2.5.5 and 3.3.0").count(), 1, "{report}");
+    assert_eq!(report.matches("The cause is not known").count(), 1, "the timer does not explain node-frozen");
 }

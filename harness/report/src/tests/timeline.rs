@@ -29,5 +29,5 @@ fn nodes_that_never_agreed_are_said_to() {
     let mut results = sample();
     (results.faults[0].recovery_ms, results.faults[0].unrecovered_ms) = (None, Some(75_000.0));
     let text = markdown(&results);
-    assert!(text.contains("| more than 75 s |") && text.contains("no agreement within 75 s"), "{text}");
+    assert!(text.contains("| more than 75 s |") && text.contains("not recovered after 75 s"), "{text}");
 }
