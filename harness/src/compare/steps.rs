@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tandem_faults::scenario::Scenario;
+use tandem_faults::scenario::{Action, Scenario};
 use tandem_targets::spec::Kind;
 use tandem_targets::{Step, TargetSpec};
 
@@ -13,6 +13,9 @@ const JVM_START: Duration = Duration::from_secs(25);
 
 /// The start of a cluster without JVMs.
 const START: Duration = Duration::from_secs(3);
+
+/// How long Nacos 2.x and 3.x keep the clients of a node that has stopped.
+const CLIENT_EXPIRY: Duration = Duration::from_secs(180);
 
 /// The API cases beside real Nacos.
 const CONFORMANCE: Duration = Duration::from_secs(170);
@@ -33,7 +36,7 @@ pub(super) fn of_comparison(plan: &Plan) -> Vec<Step> {
             let expected = targets.iter().map(|target| start(target) + all_rounds(target)).sum();
             steps.push(Step { title: measure(targets), expected });
             if targets.iter().all(takes_faults) {
-                let step = |played: &Scenario| Step { title: scenario(played, targets), expected: played.length() };
+                let step = |played: &Scenario| Step { title: scenario(played, targets), expected: length(played, targets) };
                 steps.extend(plan.scenarios.iter().map(step));
             }
         }
@@ -51,7 +54,7 @@ pub(crate) fn of_scenarios(plan: &Plan) -> Vec<Step> {
         steps.push(Step { title: launch(targets), expected: targets.iter().map(start).sum() });
         let in_a_row = if plan.one_by_one { targets.len() as u32 } else { 1 };
         for (_, played) in sitting.scenarios {
-            steps.push(Step { title: scenario(played, targets), expected: played.length() * in_a_row });
+            steps.push(Step { title: scenario(played, targets), expected: length(played, targets) * in_a_row });
         }
     }
     steps
@@ -85,6 +88,14 @@ fn names(targets: &[TargetSpec]) -> String {
 fn start(target: &TargetSpec) -> Duration {
     let jvms = target.node_kinds().filter(|kind| matches!(kind, Kind::Nacos(_))).count();
     START + JVM_START * jvms as u32
+}
+
+/// The usual length of a scenario at the slowest of these targets.
+fn length(scenario: &Scenario, targets: &[TargetSpec]) -> Duration {
+    let restarts = [Action::Kill, Action::Stop, Action::Empty, Action::NewAddress];
+    let restarts_nacos = restarts.into_iter().any(|action| scenario.does(action))
+        && targets.iter().any(|target| target.later_nacos().is_some());
+    scenario.length() + if restarts_nacos { JVM_START + CLIENT_EXPIRY } else { Duration::ZERO }
 }
 
 fn visit(plan: &Plan, round: usize, target: &TargetSpec) -> Duration {
