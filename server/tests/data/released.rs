@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
+use serde_json::json;
 use tandem_test_support::mariadb::MariaDb;
 use zip::ZipArchive;
 
@@ -73,12 +74,34 @@ fn new_backup_of(node: &Node) -> PathBuf {
     backup
 }
 
-/// One lock is in the snapshot, and one in the log after it. Both last until 2097.
+/// One lock is in the snapshot, and one in the log after it. Both last until 2097 or later.
 #[track_caller]
-fn holds_the_locks_of_0_2_0(node: &Node) {
+fn holds_the_locks(node: &Node) {
     let sdk = served_sdk(node);
     let granted = ["订单", "report", "订单-released", "report-released"].map(|key| acquire(&sdk, key, 1));
     assert_eq!(granted, [Some(false), Some(false), Some(true), Some(true)]);
+}
+
+/// The same for locks with owners. Their owner holds a reentrant lock twice, and another lock once.
+#[track_caller]
+fn holds_the_locks_with_owners(node: &Node) {
+    let sdk = served_sdk(node);
+    let renewed_depth = |key: &str, lock_type: &str, owner: &str| {
+        let lock = json!({"key": key, "lockType": lock_type, "owner": owner, "expiredTime": 60_000});
+        let response = sdk.ask("LockOperationRequest", json!({"lockOperationEnum": "RENEW", "lockInstance": lock}));
+        let result = &response["lockResult"];
+        result["reentrantCount"].as_u64().filter(|_| result["success"] == true)
+    };
+    for stem in ["订单", "report"] {
+        for (suffix, lock_type, depth) in [("twice", "REENTRANT", 2), ("once", "NON_REENTRANT", 1)] {
+            let key = format!("{stem}-{suffix}");
+            assert_eq!(
+                ["thread-2", "thread-1"].map(|owner| renewed_depth(&key, lock_type, owner)),
+                [None, Some(depth)],
+                "{key}"
+            );
+        }
+    }
 }
 
 #[test]
@@ -89,13 +112,14 @@ fn the_folders_of_all_releases_open_whole() {
         ("ee24a25", "format 3"),
         ("57eccb3", "format 4"),
         ("fcccfc17", "format 4"),
+        ("7834b002", "format 4"),
     ] {
         let mut node = Node::new();
         let fixture = Fixture::unpack_at(&node, release);
         assert!(node.run(&["inspect"]).contains(format));
         let backup = new_backup_of(&node);
         // The other members are gone.
-        if release == "fcccfc17" {
+        if ["fcccfc17", "7834b002"].contains(&release) {
             node.run(&["recover"]);
         }
         fixture.is_served_by(&mut node);
@@ -106,13 +130,18 @@ fn the_folders_of_all_releases_open_whole() {
 }
 
 #[test]
-fn the_locks_and_the_backup_of_0_2_0_open_whole() {
-    let mut node = Node::with(&[GRPC]);
-    let fixture = Fixture::unpack_at(&node, "fcccfc17");
-    node.run(&["recover"]);
-    node.start().until_ready();
-    holds_the_locks_of_0_2_0(&node);
-    fixture.is_restored_from(&node.home.path().join("backup"), &[]);
+fn the_locks_and_the_backups_of_releases_open_whole() {
+    for release in ["fcccfc17", "7834b002"] {
+        let mut node = Node::with(&[GRPC]);
+        let fixture = Fixture::unpack_at(&node, release);
+        node.run(&["recover"]);
+        node.start().until_ready();
+        holds_the_locks(&node);
+        if release == "7834b002" {
+            holds_the_locks_with_owners(&node);
+        }
+        fixture.is_restored_from(&node.home.path().join("backup"), &[]);
+    }
 }
 
 #[test]
@@ -135,8 +164,14 @@ fn the_folder_of_a_member_of_nacos_2_opens_whole() {
 
 #[test]
 fn the_folder_and_the_backup_of_a_member_of_nacos_3_open_whole() {
+    for name in ["fcccfc17-member-of-3.1.0", "7834b002-member-of-3.1.0"] {
+        opens_as_a_member_of_nacos_3(name);
+    }
+}
+
+fn opens_as_a_member_of_nacos_3(name: &str) {
     let mut member = Node::new();
-    let fixture = Fixture::unpack_at(&member, "fcccfc17-member-of-3.1.0");
+    let fixture = Fixture::unpack_at(&member, name);
     let backup = member.home.path().join("backup");
     fixture.is_restored_from(&backup, &[]);
 
@@ -149,5 +184,5 @@ fn the_folder_and_the_backup_of_a_member_of_nacos_3_open_whole() {
     member.run(&["recover"]);
     list_members(std::slice::from_ref(&member));
     fixture.is_served_by(&mut member);
-    holds_the_locks_of_0_2_0(&member);
+    holds_the_locks(&member);
 }
