@@ -12,6 +12,7 @@ use tandem_client::{Access, Call, ClientError, Connection, NacosClient};
 use tokio::time::timeout;
 
 use super::access::AccessOptions;
+use super::inventory::CALL_LIMIT;
 use super::launch::CONTEXT_PATH;
 use super::options::LaunchOptions;
 use super::spec::{Kind, TargetSpec, grpc_port};
@@ -55,7 +56,9 @@ pub(crate) async fn greet(node: &mut Node) -> Result<Value> {
         _ => bail!("nothing answers at {} within {} s", node.address, CONNECT_LIMIT.as_secs()),
     }
     let state = state(node).await;
-    if !state.as_ref().is_ok_and(Value::is_object) && is_console(node).await {
+    let has_timed_out =
+        state.as_ref().is_err_and(|error| matches!(error.downcast_ref(), Some(ClientError::Timeout { .. })));
+    if !has_timed_out && !state.as_ref().is_ok_and(Value::is_object) && is_console(node).await {
         bail!("{} is the console's port of Nacos 3: name the main port, usually 8848", node.address);
     }
     let state = state?;
@@ -67,11 +70,12 @@ pub(crate) async fn greet(node: &mut Node) -> Result<Value> {
 async fn state(node: &Node) -> Result<Value> {
     let client = node.client();
     for path in STATES {
-        let state = match client.send(&Call::get(&node.context_path, path, &[])?.with_any_status()).await {
-            Ok(reply) => reply.json().unwrap_or_default(),
-            Err(error @ ClientError::Denied { .. }) => return Err(error.into()),
-            Err(_) => break,
-        };
+        let state =
+            match client.send_within(&Call::get(&node.context_path, path, &[])?.with_any_status(), CALL_LIMIT).await {
+                Ok(reply) => reply.json().unwrap_or_default(),
+                Err(error @ (ClientError::Denied { .. } | ClientError::Timeout { .. })) => return Err(error.into()),
+                Err(_) => break,
+            };
         if let Some(state) = [&state, &state["data"]].into_iter().find(|it| it["version"].is_string()) {
             return Ok(state.clone());
         }

@@ -45,9 +45,12 @@ pub(super) struct VerifyArgs {
     /// How long a difference must last to count [default: 20s]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     lasting: Option<Duration>,
-    /// Print and record contents and metadata beside their hashes. They may hold secrets
+    /// Print and record contents and metadata beside their hashes. They may hold secrets that are not recognised and masked
     #[arg(long)]
     show_contents: bool,
+    /// Trust that each address leads to one node only, as a port mapping does, although it is not that node's own address
+    #[arg(long)]
+    no_balancer: bool,
     /// Compare again and again until Ctrl-C, and print the differences that begin and end
     #[arg(long)]
     watch: bool,
@@ -103,6 +106,7 @@ impl VerifyArgs {
             ignored_prefix: None,
             lasting: self.lasting.unwrap_or(LASTING),
             shows_contents: self.show_contents,
+            has_no_balancer: self.no_balancer,
             access_log,
         })
     }
@@ -153,7 +157,7 @@ fn verdict(found: &Verification) -> String {
         (Outcome::Fail, 1, _) => "Different: 1 item.".to_owned(),
         (Outcome::Fail, count @ ..=SHOWN_MAX, _) => format!("Different: {count} items."),
         (Outcome::Fail, count, _) => format!("Different: {count} items, of which the first {SHOWN_MAX} stand above."),
-        _ => "No verdict: what was read is equal, but not all was read. --skip leaves parts out.".to_owned(),
+        _ => "No verdict: no difference was found, but not all was read. --skip leaves parts out.".to_owned(),
     }
 }
 

@@ -167,13 +167,12 @@ pub(crate) async fn every_kind_of_difference_is_found(kind: &str) {
     tokio::time::sleep(Duration::from_secs(2)).await;
     let (code, said, results) = verify(&format!("{one},{other} {flags}")).await;
     assert!(code == 1 && !said.contains(SECRET) && !said.contains("eyJhbGci"), "{said:.1500}");
-    let found = results.unwrap().agreements.remove(0).differences;
+    let mut found = results.unwrap().agreements.remove(0).differences;
+    assert!(found.remove(0).contains("These nodes are no cluster"), "{said:.1500}");
     let mut found =
         Vec::from_iter(found.iter().map(|it| it.split_once(&format!(" differs at {}", nodes[1].address)).unwrap().0));
-    let members = nodes.map(|it| format!("member {}", it.address));
-    assert!(members.iter().all(|it| found.contains(&&**it)), "{found:#?}");
-    // Each server is also its own leader, and has its own salt.
-    found.retain(|it| !["member ", "leader ", "password "].iter().any(|kind| it.starts_with(kind)));
+    // Each server has its own salt.
+    found.retain(|it| !it.starts_with("password "));
     let mut right = planted.each_ref().map(|it| it.2);
     right.sort_unstable();
     found.sort_unstable();

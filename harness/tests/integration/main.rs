@@ -19,6 +19,7 @@ mod released;
 mod running;
 mod tandem_cluster;
 mod verify;
+mod verify_addresses;
 #[path = "../common/verifying.rs"]
 mod verifying;
 mod workers;

@@ -2,10 +2,12 @@
 //!
 //! - `pages`: lists that come in pages
 //! - `configs`: namespaces and configurations; `services`: services and their instances
+//! - `watch`: tells a node that hangs from one that is slow
 
 mod configs;
 mod pages;
 mod services;
+mod watch;
 
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -14,9 +16,11 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use parking_lot::Mutex;
 use serde_json::Value;
+use tokio::sync::mpsc;
 
 pub use self::configs::Search;
 pub(crate) use self::pages::Listed;
+use self::watch::Watch;
 use crate::{Node, remote};
 use tandem_client::text::excerpt;
 use tandem_client::{Call, ClientError, NacosClient, Reply};
@@ -25,6 +29,8 @@ use tandem_client::{Call, ClientError, NacosClient, Reply};
 const TANDEM: &str = "tandem";
 /// Its route for releases by labels.
 pub const GRAY: &str = "/v3/admin/cs/config/gray";
+/// The fields in which a node states its mode, in Nacos 1.4 and in 3.x.
+const MODE_FIELDS: [&str; 2] = ["standalone_mode", "startup_mode"];
 /// Timeout of a request. A page of large configurations takes seconds.
 pub const CALL_LIMIT: Duration = Duration::from_secs(30);
 /// A node counts as lost after this many requests in a row without a response.
@@ -89,11 +95,14 @@ pub struct Inventory {
     pub dialect: Dialect,
     /// Whether it is a Tandem node, whichever version it responds as.
     pub is_tandem: bool,
+    /// Whether the node says that it runs in standalone mode.
+    pub reports_standalone_mode: bool,
     /// Whether the node says that nobody has to log in.
     is_open: bool,
     client: NacosClient,
     failures: AtomicUsize,
     lost: Mutex<Option<String>>,
+    watch: Option<Watch>,
 }
 
 /// The id of a namespace, which is empty for the default one.
@@ -119,10 +128,29 @@ pub fn entries(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten().chain(value.as_object().into_iter().flat_map(|it| it.values()))
 }
 
+async fn unless_hanging<T>(watch: Option<&Watch>, exchange: impl Future<Output = Result<T>>) -> Result<T> {
+    let Some(watch) = watch else { return exchange.await };
+    tokio::select! {
+        outcome = exchange => outcome.inspect(|_| watch.note_reply()),
+        reason = watch.until_hang() => Err(anyhow!(reason)),
+    }
+}
+
 impl Inventory {
     /// Logs in, and finds out what the node is. One that fails is lost from the beginning.
-    pub async fn connect(mut node: Node) -> Self {
-        let (state, lost) = match remote::greet(&mut node).await {
+    pub async fn connect(node: Node) -> Self {
+        Self::connect_with(node, None).await
+    }
+
+    /// As [`Self::connect`], and probes the node from now on. A node that hangs is lost within 15 s, which ends its requests. A sentence
+    /// about it goes to `notices` at once.
+    pub async fn connect_and_watch(node: Node, notices: mpsc::Sender<String>) -> Self {
+        let watch = Watch::begin(&node, notices);
+        Self::connect_with(node, Some(watch)).await
+    }
+
+    async fn connect_with(mut node: Node, watch: Option<Watch>) -> Self {
+        let (state, lost) = match unless_hanging(watch.as_ref(), remote::greet(&mut node)).await {
             Ok(state) => (state, None),
             Err(error) => (Value::Null, Some(format!("{error:#}"))),
         };
@@ -136,8 +164,10 @@ impl Inventory {
             node,
             dialect,
             is_tandem: state.get(TANDEM).is_some(),
+            reports_standalone_mode: MODE_FIELDS.iter().any(|field| state[field] == "standalone"),
             is_open: dialect == Dialect::V1 && state["auth_enabled"] == "false",
             failures: AtomicUsize::new(0),
+            watch: watch.filter(|_| lost.is_none()),
             lost: Mutex::new(lost),
         };
         // As Nacos 1.4, Tandem does not tell its name. But official nodes of that version have no `/v3`.
@@ -161,7 +191,26 @@ impl Inventory {
 
     /// Why the node is asked no more.
     pub fn lost(&self) -> Option<String> {
-        self.lost.lock().clone()
+        self.lost.lock().clone().or_else(|| self.watch.as_ref()?.hang())
+    }
+
+    /// Runs an exchange with the node, and counts its failure. Every request goes through here, also one on a connection of its own.
+    ///
+    /// # Errors
+    /// When the exchange fails, or the node is lost before its end.
+    pub async fn unless_lost<T>(&self, exchange: impl Future<Output = Result<T>>) -> Result<T> {
+        self.lost().map_or(Ok(()), |reason| Err(anyhow!(reason)))?;
+        let outcome = unless_hanging(self.watch.as_ref(), exchange).await;
+        match &outcome {
+            Ok(_) => self.failures.store(0, Relaxed),
+            Err(error) => {
+                let is_denied = matches!(error.downcast_ref(), Some(ClientError::Denied { .. }));
+                if is_denied || self.failures.fetch_add(1, Relaxed) >= FAILURES_MAX {
+                    self.lost.lock().get_or_insert_with(|| error.to_string());
+                }
+            }
+        }
+        outcome
     }
 
     /// Whether the node states a version from this one on.
@@ -182,14 +231,8 @@ impl Inventory {
 
     /// Sends a call. Every status is a response, but a refusal of the user is an error.
     pub async fn send(&self, call: Call) -> Result<Reply> {
-        self.lost().map_or(Ok(()), |reason| Err(anyhow!(reason)))?;
         let call = call.with_any_status();
-        let reply = self.client.send_within(&call, CALL_LIMIT).await.inspect_err(|error| {
-            if matches!(error, ClientError::Denied { .. }) || self.failures.fetch_add(1, Relaxed) >= FAILURES_MAX {
-                *self.lost.lock() = Some(error.to_string());
-            }
-        })?;
-        self.failures.store(0, Relaxed);
+        let reply = self.unless_lost(async { Ok(self.client.send_within(&call, CALL_LIMIT).await?) }).await?;
         if matches!(reply.status, 401 | 403) {
             let (name, user) = (call.name(), self.node.access.user());
             let remedy =

@@ -51,12 +51,17 @@ impl Reader {
     /// A node that responds as Nacos 1.x need not have this port.
     pub(super) async fn grpc_port(&self) -> Result<Reading> {
         let mut reading = Reading::default();
-        if !self.node.version.starts_with("1.") && self.lost().is_none() {
+        if !self.node.version.starts_with("1.") {
             let check = async {
                 let client = GrpcClient::open_by(&self.node.address, &self.node.access).await?;
-                client.ask(&Message::new("ServerCheckRequest", "{}")).await
+                Ok(client.ask(&Message::new("ServerCheckRequest", "{}")).await?)
             };
-            let takes_clients = check.await.is_ok_and(|answer| !answer.is_refusal());
+            // A closed port is a finding. A node that hangs as a whole says nothing about its port.
+            let takes_clients = match self.unless_lost(check).await {
+                Ok(answer) => !answer.is_refusal(),
+                Err(error) if self.lost().is_some() => return Err(error),
+                Err(_) => false,
+            };
             reading.add(
                 Kind::GrpcPort,
                 "for gRPC clients",

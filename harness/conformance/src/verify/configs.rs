@@ -98,7 +98,8 @@ impl Reader {
     /// What an HTTP client at this address gets.
     async fn served_to(&self, key: &Key, address: IpAddr) -> Result<Option<Served>> {
         let mut connection = Connection::to(&self.node.address, &self.node.access, 0)?.forwarding_for(address);
-        let reply = connection.send(&self.client_call(key)?.with_any_status(), CALL_LIMIT).await?;
+        let call = self.client_call(key)?.with_any_status();
+        let reply = self.unless_lost(async { Ok(connection.send(&call, CALL_LIMIT).await?) }).await?;
         self.understood(key, reply, false)
     }
 

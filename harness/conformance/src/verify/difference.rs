@@ -11,8 +11,14 @@ use super::item::{Item, Kind, NO_LEADER};
 use super::reader::Reader;
 use super::suspect::Track;
 
+/// What it means that nodes are standalone.
+pub(super) const NO_CLUSTER: &str = "These nodes are no cluster: a standalone node learns of no change on another node, even if they \
+    share a database";
+
 const WITHOUT_LEADER: &str = "The node knows no leader, so persistent writes fail there. A majority of the Raft group is down or cut \
     off (port 7848), or the group still has former addresses.";
+
+const STANDALONE_WITHOUT_LEADER: &str = "The node knows no leader, so persistent writes fail there. Its data folder may come from a node with another address.";
 
 /// An item that nodes serve differently.
 #[derive(Debug)]
@@ -23,8 +29,8 @@ pub struct Difference {
     since: Option<Timestamp>,
     /// Who has which state.
     states: Vec<String>,
-    /// The likely cause, and its remedy.
-    cause: String,
+    /// The likely cause, and its remedy. `None` if the cause is that the nodes are no cluster, which is said once.
+    cause: Option<String>,
 }
 
 impl Difference {
@@ -45,12 +51,23 @@ impl Difference {
         let mut states = Vec::from_iter(groups.iter().map(|(value, nodes)| state(names(nodes).join(", "), value)));
         let leaderless = groups.get(&Some(NO_LEADER.to_owned())).filter(|_| item.kind == Kind::Leader);
         if let Some(nodes) = leaderless {
-            return Difference { item, at: names(nodes), since: None, states, cause: WITHOUT_LEADER.to_owned() };
+            let are_standalone = nodes.iter().filter_map(|node| readers.get(*node)).all(|it| it.is_standalone);
+            let cause = if are_standalone { STANDALONE_WITHOUT_LEADER } else { WITHOUT_LEADER };
+            return Difference { item, at: names(nodes), since: None, states, cause: Some(cause.to_owned()) };
         }
+        let is_apart = |node: &usize| readers.get(*node).is_some_and(|it| it.is_apart);
         let Some(row) = stored.values().next() else {
             let at = groups.values().skip(1).flat_map(|nodes| names(nodes)).collect();
             let cause = if is_between_clusters { between_clusters(item.kind) } else { within_cluster(item.kind) };
-            return Difference { item, at, since: None, states, cause: cause.to_owned() };
+            let values_in_clusters = groups.values().filter(|nodes| !nodes.iter().all(is_apart)).count();
+            let comes_from_standalone = values_in_clusters <= 1 && !is_between_clusters && item.kind != Kind::GrpcPort;
+            return Difference {
+                item,
+                at,
+                since: None,
+                states,
+                cause: (!comes_from_standalone).then(|| cause.to_owned()),
+            };
         };
         states.push(state("the database".to_owned(), &row.value));
         let back_ms = row.copy_ms.zip(row.modified_ms).map(|(copy, row)| copy.saturating_sub(row)).filter(|it| *it > 0);
@@ -69,7 +86,23 @@ impl Difference {
             }
         };
         let since = row.modified_ms.filter(|_| back_ms.is_none()).and_then(|ms| Timestamp::from_second(ms / 1000).ok());
+        let cause = (!stored.keys().all(is_apart)).then_some(cause);
         Difference { item, at: stored.keys().map(address).collect(), since, states, cause }
+    }
+
+    /// The finding that these nodes are standalone, although they were named or listed together with others.
+    pub(super) fn no_cluster(standalone: &[&Reader]) -> Self {
+        let state = |reader: &&Reader| {
+            let state = if reader.reports_standalone_mode { "runs in standalone mode" } else { "lists only itself" };
+            format!("{}: {state}", reader.node.address)
+        };
+        Difference {
+            item: Item { kind: Kind::Member, name: "list".to_owned() },
+            at: standalone.iter().map(|reader| reader.node.address.clone()).collect(),
+            since: None,
+            states: standalone.iter().map(state).collect(),
+            cause: Some(format!("{NO_CLUSTER}. Run all nodes in cluster mode, with the same member list.")),
+        }
     }
 
     /// The item and the nodes, which name a difference from one comparison to the next.
@@ -89,7 +122,7 @@ impl fmt::Display for Difference {
         let flat = |text: &str| text.replace(['\n', '\t'], " ");
         f.write_str(&flat(&self.subject()))?;
         self.since.iter().try_for_each(|since| write!(f, ", since {since}"))?;
-        self.states.iter().chain([&self.cause]).try_for_each(|line| write!(f, "\n  {}", flat(line)))
+        self.states.iter().chain(&self.cause).try_for_each(|line| write!(f, "\n  {}", flat(line)))
     }
 }
 

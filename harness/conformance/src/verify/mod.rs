@@ -5,7 +5,8 @@
 //!
 //! # Layout
 //! - `item`: what is compared
-//! - `roll`: who the nodes are; `reader`: one of them, with its [inventory](tandem_targets::inventory)
+//! - `identity`: who responds at an address; `roll`: who the nodes are
+//! - `reader`: one of them, with its [inventory](tandem_targets::inventory)
 //! - `lists` finds units with it; `configs`, `services` and `cluster` read them
 //! - `access_log`: the requests in a log; `replay` compares their responses
 //! - `suspect`: follows a difference until it has ended or lasted; `difference`: the result, with its likely cause
@@ -14,6 +15,7 @@ mod access_log;
 mod cluster;
 mod configs;
 mod difference;
+mod identity;
 mod item;
 mod lists;
 mod reader;
@@ -30,13 +32,16 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 pub use self::access_log::AccessLog;
 pub use self::difference::Difference;
+use self::difference::NO_CLUSTER;
 pub use self::item::Topic;
 use self::item::{Kind, Reading, Unit};
 use self::reader::Reader;
+use self::roll::Roll;
 use self::suspect::Suspect;
 use tandem_results::{Agreement, Examination, Outcome, Skipped};
 use tandem_targets::inventory::{Dialect, Hidden, Key, namespace_id, shown_namespace};
@@ -48,6 +53,8 @@ const AT_ONCE: usize = 16;
 const PAUSES: [f64; 6] = [0.03, 0.07, 0.13, 0.19, 0.27, 0.31];
 /// Differences that `results.json` lists.
 const RECORDED_MAX: usize = 10_000;
+/// Notices about nodes that wait to be shown.
+const NOTICES_MAX: usize = 256;
 /// The default of [`Options::lasting`]. Official nodes need up to three rounds of 5 s to repair a list.
 pub const LASTING: Duration = Duration::from_secs(20);
 
@@ -64,6 +71,8 @@ pub struct Options {
     pub lasting: Duration,
     /// Whether contents and metadata stand in place of their hashes.
     pub shows_contents: bool,
+    /// Whether the user says that each address leads to one node only, even if it is not that node's own.
+    pub has_no_balancer: bool,
     /// Requests whose responses are compared too.
     pub access_log: Option<AccessLog>,
 }
@@ -79,6 +88,8 @@ pub struct Verification {
     unread: BTreeMap<String, (usize, String)>,
     /// What the servers hide by design, with the reason.
     hidden: BTreeSet<String>,
+    /// What was found out about the addresses and the nodes.
+    remarks: Vec<String>,
     counts: BTreeMap<Kind, u64>,
 }
 
@@ -105,7 +116,7 @@ impl Verification {
         let counts = Vec::from_iter(self.counts.iter().filter_map(|(kind, count)| kind.counted(*count)));
         let compared = if counts.is_empty() { "nothing".to_owned() } else { counts.join(", ") };
         let hidden = self.hidden.iter().map(|it| format!("Not compared: {it}"));
-        [format!("Compared: {compared}")].into_iter().chain(hidden).collect()
+        self.remarks.iter().cloned().chain([format!("Compared: {compared}")]).chain(hidden).collect()
     }
 
     /// The result for the record of a run.
@@ -124,6 +135,11 @@ impl Verification {
         }
     }
 
+    /// Notes that an address may have nodes behind it that were not compared.
+    fn not_examined(&mut self, address: &str, reason: String) {
+        self.unread.insert(format!("other nodes behind {address}"), (1, reason));
+    }
+
     fn not_read(&mut self, topic: Topic, node: &str, reason: String) {
         self.unread.entry(format!("{} at {node}", topic.name())).or_insert((0, reason)).0 += 1;
     }
@@ -139,18 +155,38 @@ struct Comparison<'a> {
 /// Compares the nodes of one cluster, or of two.
 ///
 /// # Errors
-/// When no node can be read, or one is named twice.
+/// When no node can be read, one is named twice, or the nodes behind a load balancer cannot be addressed.
 pub async fn verify(clusters: &[Vec<Node>], options: &Options, progress: &dyn Progress) -> Result<Verification> {
-    let readers = roll::call(clusters, options).await?;
+    let (sender, mut notices) = mpsc::channel::<String>(NOTICES_MAX);
+    let mut comparing = Box::pin(compare(clusters, options, progress, &sender));
+    loop {
+        tokio::select! {
+            biased;
+            Some(notice) = notices.recv() => progress.line(&notice),
+            found = &mut comparing => return found,
+        }
+    }
+}
+
+async fn compare(
+    clusters: &[Vec<Node>],
+    options: &Options,
+    progress: &dyn Progress,
+    notices: &mpsc::Sender<String>,
+) -> Result<Verification> {
+    let mut found = Verification::default();
+    let readers = Roll { options, notices, found: &mut found }.call(clusters).await?;
     if let Some(reasons) = readers.iter().map(|reader| reader.lost()).collect::<Option<BTreeSet<_>>>() {
-        bail!(Vec::from_iter(reasons).join("; "));
+        bail!(Vec::from_iter(found.remarks.into_iter().chain(reasons)).join("; "));
     }
     let of_cluster = |cluster| readers.iter().filter(|it| it.cluster == cluster).map(|it| it.node.clone()).collect();
-    let mut found = Verification { clusters: (0..clusters.len()).map(of_cluster).collect(), ..Verification::default() };
+    found.clusters = (0..clusters.len()).map(of_cluster).collect();
     let comparison = Comparison { readers, options, progress };
     let units = comparison.units(&mut found).await;
     let suspects = comparison.read_once(units, &mut found).await;
     comparison.follow(suspects, &mut found).await;
+    comparison.report_standalone_nodes(&mut found);
+    roll::confirm(&comparison.readers, &mut found).await;
     for reader in &comparison.readers {
         found.unread.extend(reader.lost().map(|reason| (format!("the node {}", reader.node.address), (1, reason))));
         found.hidden.extend(comparison.without_api(reader).map(str::to_owned));
@@ -161,6 +197,19 @@ pub async fn verify(clusters: &[Vec<Node>], options: &Options, progress: &dyn Pr
 impl Comparison<'_> {
     fn wants(&self, topic: Topic) -> bool {
         !self.options.skipped.contains(&topic)
+    }
+
+    /// Says once that standalone nodes are no cluster. It is the first difference, unless the members are left out.
+    fn report_standalone_nodes(&self, found: &mut Verification) {
+        let standalone = Vec::from_iter(self.readers.iter().filter(|reader| reader.is_apart));
+        if standalone.is_empty() {
+            return;
+        }
+        if self.wants(Topic::Members) {
+            found.differences.insert(0, Difference::no_cluster(&standalone));
+        } else {
+            found.remarks.push(NO_CLUSTER.to_owned());
+        }
     }
 
     /// What no API of this node lists.

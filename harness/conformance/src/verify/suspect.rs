@@ -43,7 +43,12 @@ impl Track {
         let states = || {
             read().map(|(node, it)| (node, it.values.get(item))).filter(|it| it.1.is_some() || !item.kind.is_optional())
         };
-        let scope = |node: usize| readers.get(node).map(|it| it.cluster).filter(|_| item.kind.is_per_cluster());
+        // Nodes are compared with those of the same scope. A standalone node has members and leaders of its own.
+        let scope = |node: usize| {
+            let reader = readers.get(node).filter(|_| item.kind.is_per_cluster())?;
+            let is_its_own = reader.is_apart && matches!(item.kind, Kind::Member | Kind::Leader);
+            Some((reader.cluster, is_its_own.then_some(node)))
+        };
         let differs =
             |(node, value): &(usize, Option<&String>)| states().any(|it| scope(it.0) == scope(*node) && it.1 != *value);
         let rows = read().filter(|_| item.kind == Kind::Configuration);

@@ -31,7 +31,7 @@ async fn reader(respond: fn(&str) -> Value) -> (Reader, AbortOnDropHandle<()>) {
         }
     };
     let task = AbortOnDropHandle::new(tokio::spawn(serve));
-    (Reader::connect(0, node, false).await, task)
+    (Reader::connect(0, node, false, tokio::sync::mpsc::channel(1).0).await, task)
 }
 
 fn key(name: &str) -> Key {
