@@ -29,8 +29,18 @@ pub(crate) struct Page {
     pub(crate) level: Level,
     /// The links to the main pages of a site; empty in a single report.
     pub(crate) site: Vec<Cell>,
-    /// The file of each panel that stands on another page, by the link to it.
+    /// The link to use for each panel that has moved to another page, by the link that the blocks have.
     pub(crate) places: BTreeMap<String, String>,
+    /// The pages to which the panels of this page have moved.
+    pub(crate) parts: Vec<Part>,
+}
+
+/// A page with panels of a larger page.
+#[derive(Debug, Serialize)]
+pub(crate) struct Part {
+    pub(crate) file: String,
+    /// The ids of its panels.
+    pub(crate) ids: Vec<String>,
 }
 
 /// The first page in one language.

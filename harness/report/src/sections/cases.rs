@@ -51,7 +51,10 @@ pub(crate) fn section(conformance: &Conformance) -> Section {
     let unlisted = by_id.len() - rows.len();
     let mut blocks = vec![Block::Cases(list(&servers, rows))];
     if unlisted > 0 {
-        blocks.push(Block::note(&format!("{} further cases are in results.json.", format::count(unlisted as u64))));
+        blocks.push(Block::note(&format!(
+            "{} further cases are in the results.json of the run.",
+            format::count(unlisted as u64)
+        )));
     }
     for results in by_id.values().filter(|results| has_panel(results)) {
         let differing = results.iter().flatten().copied().filter(|case| differs_somehow(case));

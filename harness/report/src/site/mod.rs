@@ -43,7 +43,7 @@ pub struct Published {
     pub runs: usize,
 }
 
-/// Adds `runs` to the site in `dir` and writes all pages again. Local paths are removed from the published results.
+/// Adds `runs` to the site in `dir` and writes all pages again. Local paths and secrets are removed from the published results.
 ///
 /// # Errors
 /// When `dir` contains other files than a site, when a run's id cannot be a folder name, when a published run cannot be
@@ -54,21 +54,26 @@ pub fn publish(runs: &[Results], dir: &Path) -> anyhow::Result<Published> {
         check_id(&results.run.id)?;
     }
     check_dir(dir)?;
+    let mut added = BTreeSet::new();
     for results in runs {
         let mut published = portable(results);
         published.run.id = free_id(results, dir);
         store::write_results(&published, &dir.join(RUNS).join(&published.run.id))?;
+        added.insert(published.run.id);
     }
-    let all = read(dir)?;
+    let mut all = read(dir)?;
+    // An earlier release may have published secrets, which reading has masked.
+    for results in all.iter_mut().filter(|results| !added.contains(&results.run.id)) {
+        *results = portable(results);
+        store::write_results(results, &dir.join(RUNS).join(&results.run.id))?;
+    }
     let boards = boards::of(&all);
     let badges = badge::badges(&all, &boards);
     let mut site = Site::new()?;
     for results in &all {
-        site.add(&format!("{RUNS}/{}/", results.run.id), "index", sections::report(results, None)?)?;
+        site.add(&format!("{RUNS}/{}/", results.run.id), vec![("index".to_owned(), sections::report(results, None)?)])?;
     }
-    for (name, page) in pages::all(&all, &boards, &badges) {
-        site.add("", &name, page)?;
-    }
+    site.add("", pages::all(&all, &boards, &badges))?;
     for badge in &badges {
         site.files.insert(format!("{BADGES}/{}.svg", badge.name), badge.svg() + "\n");
         site.files.insert(format!("{BADGES}/{}.json", badge.name), badge.json()?);
@@ -194,12 +199,13 @@ fn remove_others(dir: &Path, runs: &[Results], written: &BTreeSet<PathBuf>) -> a
 }
 
 /// Prepares results for publication: absolute paths in the command and the artifacts lose their folders. All pages of a
-/// site count by meaning.
+/// site count by meaning. A site has no histories, so its pages must not refer to them.
 fn portable(results: &Results) -> Results {
     let mut results = results.clone();
     if let Some(conformance) = &mut results.conformance {
         conformance.level = Level::Meaning;
     }
+    results.faults.iter_mut().for_each(|fault| fault.history.clear());
     let command = &results.run.command;
     let words = shlex::split(command).unwrap_or_else(|| command.split(' ').map(str::to_owned).collect());
     let words: Vec<String> = words.iter().map(|it| quoted(&last_part(it))).collect();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::page::{Block, Cell, Page, Section};
+use crate::page::{Block, Cell, Page, Part, Section};
 use crate::render::Renderer;
 
 /// The most that the panels on one page take, and the largest page that keeps its own. Both leave room below 2 MB.
@@ -14,39 +14,74 @@ pub(super) struct Site {
     renderer: Renderer,
     /// The text of each file, by its path below the root.
     pub(super) files: BTreeMap<String, String>,
+    /// The present link to each panel that has moved, by its former link. Both begin at the root.
+    moved: BTreeMap<String, String>,
 }
 
 impl Site {
     pub(super) fn new() -> anyhow::Result<Self> {
-        Ok(Self { renderer: Renderer::new()?, files: BTreeMap::new() })
+        Ok(Self { renderer: Renderer::new()?, files: BTreeMap::new(), moved: BTreeMap::new() })
     }
 
-    /// Adds `NAME.html` in a folder, which is empty or ends with a slash.
-    pub(super) fn add(&mut self, folder: &str, name: &str, mut page: Page) -> anyhow::Result<()> {
+    /// Adds pages as `NAME.html` to a folder, which is empty or ends with a slash. They may link to the panels of each other, and to
+    /// those of the pages that were added before in that folder or below it.
+    pub(super) fn add(&mut self, folder: &str, mut pages: Vec<(String, Page)>) -> anyhow::Result<()> {
         let root = "../".repeat(folder.matches('/').count());
         let main_pages =
             [("Overview", "index"), ("Compatibility", "compatibility"), ("Faults", "faults"), ("Method", "method")];
-        page.site = main_pages.map(|(title, name)| Cell::new(title).link(format!("{root}{name}.html"))).into();
-        let mut html = self.renderer.html(&page)?;
-        if html.len() > WHOLE_BYTES_MAX {
-            for (number, panels) in (1..).zip(self.take_panels(&mut page)?) {
-                let file = format!("{name}.{number}.html");
-                page.places.extend(panels.iter().map(|panel| (format!("#{}", panel.id), file.clone())));
-                let back = Cell::new(&page.title).link(format!("{name}.html"));
-                let site = page.site.iter().cloned().chain([back]).collect();
-                let part = Page {
-                    title: page.title.clone(),
-                    subtitle: format!("Details, part {number}"),
-                    sections: panels,
-                    site,
-                    ..Page::default()
-                };
-                self.files.insert(format!("{folder}{file}"), self.renderer.html(&part)?);
+        let mut parts = Vec::new();
+        for (name, page) in &mut pages {
+            page.site = main_pages.map(|(title, name)| Cell::new(title).link(format!("{root}{name}.html"))).into();
+            let html = self.renderer.html(page)?;
+            if html.len() > WHOLE_BYTES_MAX {
+                parts.extend(self.split(folder, name, page)?);
+            } else {
+                self.files.insert(format!("{folder}{name}.html"), html);
             }
-            html = self.renderer.html(&page)?;
         }
-        self.files.insert(format!("{folder}{name}.html"), html);
+        // Now the place of every panel is known. Where none has moved, the pages are finished already.
+        for (name, mut page) in pages.into_iter().chain(parts) {
+            page.places = self.places(folder, &name);
+            let path = format!("{folder}{name}.html");
+            if !page.places.is_empty() || !self.files.contains_key(&path) {
+                self.files.insert(path, self.renderer.html(&page)?);
+            }
+        }
         Ok(())
+    }
+
+    /// Moves the panels of a page to further pages, and returns those with their names.
+    fn split(&mut self, folder: &str, name: &str, page: &mut Page) -> anyhow::Result<Vec<(String, Page)>> {
+        let mut parts = Vec::new();
+        for (number, panels) in (1..).zip(self.take_panels(page)?) {
+            let file = format!("{name}.{number}.html");
+            for Section { id, .. } in &panels {
+                self.moved.insert(format!("{folder}{name}.html#{id}"), format!("{folder}{file}#{id}"));
+            }
+            page.parts.push(Part { file, ids: panels.iter().map(|panel| panel.id.clone()).collect() });
+            let back = Cell::new(&page.title).link(format!("{name}.html"));
+            let part = Page {
+                title: page.title.clone(),
+                subtitle: format!("Details, part {number}"),
+                sections: panels,
+                site: page.site.iter().cloned().chain([back]).collect(),
+                ..Page::default()
+            };
+            parts.push((format!("{name}.{number}"), part));
+        }
+        Ok(parts)
+    }
+
+    /// The value of [`Page::places`] for a page.
+    fn places(&self, folder: &str, name: &str) -> BTreeMap<String, String> {
+        let own_file = format!("{name}.html");
+        let mut places = BTreeMap::new();
+        for (former, present) in &self.moved {
+            if let Some((former, present)) = former.strip_prefix(folder).zip(present.strip_prefix(folder)) {
+                places.insert(former.strip_prefix(&own_file).unwrap_or(former).to_owned(), present.to_owned());
+            }
+        }
+        places
     }
 
     /// Removes the panels of a page, and returns them in groups that fit on one.

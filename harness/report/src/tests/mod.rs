@@ -7,6 +7,7 @@ mod decision;
 mod fault_figures;
 mod figures;
 pub mod fixture;
+mod links;
 mod matrix;
 mod measure;
 mod page;

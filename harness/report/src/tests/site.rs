@@ -1,14 +1,15 @@
 //! Tests publishing: runs are added or replaced, the output is reproducible, and other files stay untouched.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use tandem_results::{Answer, CaseResult, Outcome, Results};
 
 use super::fixture::{HOSTILE, sample};
+use super::links::assert_links_lead_somewhere;
 use crate::publish;
 
-fn files(dir: &Path) -> BTreeMap<String, Vec<u8>> {
+pub(super) fn files(dir: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut found = BTreeMap::new();
     let mut open = vec![dir.to_path_buf()];
     while let Some(folder) = open.pop() {
@@ -106,39 +107,6 @@ fn pages_are_self_contained_and_their_links_lead_somewhere() {
     let dir = tempfile::tempdir().unwrap();
     publish(&[sample(), later()], dir.path()).unwrap();
     assert_links_lead_somewhere(&files(dir.path()));
-}
-
-fn assert_links_lead_somewhere(files: &BTreeMap<String, Vec<u8>>) {
-    let values = |page: &[u8], attribute: &str| -> BTreeSet<String> {
-        let page = String::from_utf8_lossy(page);
-        page.split(attribute).skip(1).map(|rest| rest.split_once('"').unwrap().0.replace("&#x2f;", "/")).collect()
-    };
-    let pages = || files.iter().filter(|(name, _)| name.ends_with(".html"));
-    let ids: BTreeMap<&String, _> = pages().map(|(name, page)| (name, values(page, " id=\""))).collect();
-    for (name, page) in pages() {
-        assert!(values(page, " src=\"").is_empty(), "{name} fetches something");
-        for link in values(page, " href=\"").iter().filter(|link| *link != "data:,") {
-            let (path, fragment) = link.split_once('#').unwrap_or((link, ""));
-            let path = path.split('?').next().unwrap();
-            let target =
-                if path.is_empty() { name.clone() } else { clean(&Path::new(name).parent().unwrap().join(path)) };
-            let known = ids.get(&target).is_some_and(|ids| fragment.is_empty() || ids.contains(fragment));
-            assert!(known, "{name} links to {link}");
-        }
-    }
-}
-
-/// Resolves `..` in a path: `a/../b` becomes `b`.
-fn clean(path: &Path) -> String {
-    let mut parts: Vec<String> = Vec::new();
-    for part in path.components().map(|it| it.as_os_str().to_string_lossy().into_owned()) {
-        if part == ".." {
-            parts.pop();
-        } else {
-            parts.push(part);
-        }
-    }
-    parts.join("/")
 }
 
 #[test]
