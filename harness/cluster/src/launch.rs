@@ -90,6 +90,7 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
         options.stand_in_for(launchers.iter().find_map(|it| it.official_version()).unwrap_or(DEFAULT_VERSION));
     }
     let options = &options;
+    super::secrets::remember_properties(options);
     let started = start(&mut cluster, spec, &launchers, options).await;
     if let Err(error) = started {
         if let Some(dest) = options.keep_logs.as_ref().filter(|_| !cluster.nodes.is_empty()) {

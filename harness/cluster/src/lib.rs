@@ -5,7 +5,7 @@
 //!
 //! - [`spec`]: the grammar; `options`: launch options; [`launch()`]: starts a cluster from both
 //! - `remote`: clusters that run already; `access`: protocol and credentials; `inventory`: reads what a node holds;
-//!   `guest`: removes the harness' data at a cluster that lives on; `users`: whether others use it; `secrets`: keeps passwords and tokens out of all output
+//!   `guest`: removes the harness' data at a cluster that lives on; `users`: whether others use it; `secrets`, `kept_logs`: keep passwords out of command lines and logs
 //! - `tandem`, `nacos`, `rnacos`: what a node is, one product each; `former` serves `tandem`, `reference` and `java` serve
 //!   `nacos`
 //! - `nacos2`: what the members of a mixed cluster of Nacos 2.x or 3.x share; `setup`: their time zones and their database
@@ -36,6 +36,7 @@ pub mod guest;
 mod hang;
 pub mod inventory;
 pub mod java;
+mod kept_logs;
 pub mod kubernetes;
 mod launch;
 mod local;
@@ -397,14 +398,14 @@ impl Cluster {
         dir.join(self.target.replace(['/', ':'], "_"))
     }
 
-    /// Copies each node's configuration and logs to `dest/nodeN/`.
+    /// Copies each node's configuration and logs to `dest/nodeN/`, and masks their secrets.
     pub async fn keep_logs(&self, dest: &Path) -> anyhow::Result<()> {
         for (i, (node, runtime)) in self.nodes.iter().zip(&self.runtimes).enumerate() {
-            let kept = runtime.keep_logs(&dest.join(format!("node{i}"))).await;
+            let kept = kept_logs::keep(runtime.as_ref(), &dest.join(format!("node{i}"))).await;
             kept.with_context(|| format!("cannot keep the logs of {}", node.address))?;
         }
         for (number, swap::Retired { seat, runtime, .. }) in self.retired.iter().enumerate() {
-            runtime.keep_logs(&dest.join(format!("node{seat}-retired-{number}"))).await?;
+            kept_logs::keep(runtime.as_ref(), &dest.join(format!("node{seat}-retired-{number}"))).await?;
         }
         Ok(())
     }

@@ -13,7 +13,6 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, wa
 
 use super::procfs;
 use super::seat::Seat;
-use super::secrets::masked_log;
 use crate::guard::Guard;
 use crate::network::Namespace;
 
@@ -187,5 +186,5 @@ pub(crate) fn end_all_blocking(running: &mut [&mut Running]) {
 pub fn tail(path: &Path, lines: usize) -> String {
     let text = std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
     let all: Vec<&str> = text.lines().collect();
-    masked_log(&all[all.len().saturating_sub(lines)..].join("\n"))
+    tandem_results::secrets::masked(&all[all.len().saturating_sub(lines)..].join("\n"))
 }

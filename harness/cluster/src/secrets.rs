@@ -1,4 +1,5 @@
-//! Takes secrets out of a command line or a log, before a parser, a message or a report can repeat them.
+//! Takes secrets out of a command line, before a parser, a message or a report can repeat them. [`tandem_results::secrets`] masks
+//! them in results and logs.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -7,12 +8,12 @@ use std::sync::LazyLock;
 use percent_encoding::percent_decode_str;
 use regex::Regex;
 use tandem_results::quoted;
+use tandem_results::secrets::{MASK, is_secret_property, remember};
+
+use super::options::LaunchOptions;
 
 /// A user and, if the URL has one, the password.
 pub type UserInfo = (String, Option<String>);
-
-/// Parts of the names of properties whose values are secret.
-const SECRET_PROPERTIES: [&str; 4] = ["password", "secret", "identity.value", "db.url"];
 
 /// The end of a text such as `a:8848+nacos`, where the next `@` begins a version.
 static NEXT_GROUP: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\+([0-9]+x)?(r?nacos|tandem)$").ok());
@@ -20,12 +21,6 @@ static NEXT_GROUP: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\+([0
 /// The start of each URL in a word that names targets.
 static URL_START: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r"(?i)(^|[,+=x]\s*|^\s+)(url:)?[a-z]+://").ok());
-
-/// What a log may quote of a request: its headers, a secret parameter, or a token alone. The headers go as a whole,
-/// because the operator chooses the name of the one that identifies a member.
-static IN_LOG: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    Regex::new(r"(headers=\{)[^}\n]*|((?i:token|password|secret|secret\.?key)=)[^\s&]+|eyJ[A-Za-z0-9._-]{16,}").ok()
-});
 
 /// Removes `USER:PASSWORD@` from the URLs in a command line. Returns the other words, and the users by `HOST[:PORT]`.
 /// The password ends at the last `@` of its URL, so it needs no escaping; `%XX` is decoded.
@@ -70,10 +65,9 @@ pub fn shown(words: impl IntoIterator<Item = OsString>) -> String {
     let masked = |word: &OsString| {
         let word = word.to_string_lossy();
         let (flag, property) = word.strip_prefix("--property=").map_or(("", &*word), |it| ("--property=", it));
-        let is_secret =
-            |key: &str| !key.starts_with('-') && SECRET_PROPERTIES.iter().any(|it| key.to_lowercase().contains(it));
+        let is_secret = |key: &str| !key.starts_with('-') && is_secret_property(key);
         match property.split_once('=') {
-            Some((key, _)) if is_secret(key) => format!("{flag}{key}=***"),
+            Some((key, _)) if is_secret(key) => format!("{flag}{key}={MASK}"),
             _ => quoted(&word),
         }
     };
@@ -84,9 +78,12 @@ pub fn shown(words: impl IntoIterator<Item = OsString>) -> String {
     words.join(" ")
 }
 
-/// Lines of a log for a message or a report.
-pub fn masked_log(lines: &str) -> String {
-    IN_LOG.as_ref().map(|secret| secret.replace_all(lines, "$1$2***").into_owned()).unwrap_or_default()
+/// Has the values of the secret properties of a cluster masked wherever a node repeats them.
+pub(super) fn remember_properties(options: &LaunchOptions) {
+    let properties = options.properties.iter().chain(options.node_properties.values().flatten());
+    for (_, value) in properties.filter(|(key, _)| is_secret_property(key)) {
+        remember(value);
+    }
 }
 
 #[cfg(test)]
@@ -119,20 +116,6 @@ mod tests {
             "2xnacos@1.4.1+tandem http://a:1+nacos@1.4.1 --property db.url=jdbc:mysql://u@h --property=a=b://c@d",
         );
         assert_eq!(take_out(line.clone()), (line, BTreeMap::new()));
-    }
-
-    #[test]
-    fn a_quoted_log_shows_no_secret() {
-        for (logged, quoted) in [
-            ("Request{headers={accessToken=a.b.c, mine=x}, requestId='7'}", "Request{headers={***}, requestId='7'}"),
-            ("Request{headers={accessToken=cut\nnext line", "Request{headers={***\nnext line"),
-            ("GET /v1/ns?accessToken=a.b.c&ip=1 403", "GET /v1/ns?accessToken=***&ip=1 403"),
-            ("jdbc:mysql://h/n?user=u&password=p,w failed", "jdbc:mysql://h/n?user=u&password=*** failed"),
-            ("Bearer eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJuIn0.x-y_z expired", "Bearer *** expired"),
-            ("token.expire.seconds=5 (using password: YES)", "token.expire.seconds=5 (using password: YES)"),
-        ] {
-            assert_eq!(masked_log(logged), quoted);
-        }
     }
 
     #[test]

@@ -8,7 +8,6 @@ use anyhow::{Context as _, bail};
 use super::ports::console_of;
 use super::ready::UNANNOUNCED_LEADER;
 use super::runtime::Runtime as _;
-use super::secrets::masked_log;
 use super::spec::is_first_generation;
 use super::{Cluster, HangWatch, LaunchOptions, Node, NodeKind, Progress, hang, is_of_jraft};
 
@@ -183,7 +182,7 @@ impl Cluster {
 
     fn has_ended<T>(&self, i: usize, how: &str, output: &str) -> anyhow::Result<T> {
         let lines: Vec<&str> = output.lines().collect();
-        let said = masked_log(&lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"));
+        let said = tandem_results::secrets::masked(&lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"));
         bail!("{} at {} ended by itself ({how}):\n{said}", self.target, self.node(i)?.address)
     }
 

@@ -17,7 +17,7 @@
 //! - `verdict`: the expected answer of a case and the verdict
 //! - [`session`]: the whole run, including the start and end of servers
 //! - `visit`: puts a running server back as it was; `confined`: the cases that a server with data gets
-//! - [`own`]: the cases of a user's files; [`expect`]: what such a case may demand
+//! - [`own`]: the cases of a user's files; [`expect`]: what such a case may demand; `own_secrets`: what must be masked of it
 //! - `needs`: the earlier cases that one relies on; `script`: the commands that show a difference again
 //! - `record`: new recordings
 //! - `clients`: conformance as official SDKs see it
@@ -48,6 +48,7 @@ pub mod members;
 pub mod needs;
 pub mod normal;
 pub mod own;
+mod own_secrets;
 pub mod place;
 pub mod play;
 pub mod random;

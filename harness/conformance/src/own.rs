@@ -20,8 +20,9 @@ use super::answer::Answer;
 use super::case::{Case, Topology, read_file};
 use super::expect::Expect;
 use super::later::Later;
+use super::own_secrets;
 use super::place::{Fixture, Place};
-use super::play::{Pace, Player};
+use super::play::{Pace, Player, described};
 use super::recording::Recordings;
 use super::runner::{place, summarised};
 use super::script::Scripts;
@@ -196,14 +197,21 @@ impl OwnSession<'_> {
             results.extend(result);
         }
         let files = self.files.iter().map(|file| quoted(&file.file_name().unwrap_or_default().to_string_lossy()));
+        let mut masker = own_secrets::of_requests(&self.cases);
+        // `curl` would send the mask in place of a secret. The command of the harness reads the secret from the user's file.
+        let has_secrets = self.cases.iter().any(|case| masker.finds_secret(&described(case)));
         let scripts = Scripts {
             sequence: &Vec::from_iter(&self.cases),
             launched: target.urls().is_none().then_some(&name),
             arguments: format!("{} --as {}", Vec::from_iter(files).join(" "), self.version),
-            is_for_curl: true,
+            is_for_curl: !has_secrets,
             level: self.level,
         };
         scripts.add_to(&mut results);
+        for server in reference.into_iter().chain([played]) {
+            own_secrets::add_taken(&mut masker, &self.cases, &server.answers);
+        }
+        results.iter_mut().for_each(|result| masker.mask_case(result));
         results
     }
 }

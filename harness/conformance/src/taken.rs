@@ -15,14 +15,18 @@ pub(super) struct Taken(BTreeMap<String, String>);
 impl Taken {
     /// Keeps what the case takes of an answer. An expression that does not match leaves the earlier text.
     pub(super) fn take(&mut self, case: &Case, answer: &Answer) {
-        for (name, pattern) in &case.take {
-            // Expressions are validated when the case is read.
-            let found =
-                Regex::new(pattern).ok().and_then(|it| Some(it.captures(&answer.body)?.get(1)?.as_str().into()));
-            if let Some(text) = found {
-                self.0.insert(format!("{{{name}}}"), text);
-            }
+        for (name, text) in Self::values(case, answer) {
+            self.0.insert(format!("{{{name}}}"), text.to_owned());
         }
+    }
+
+    /// The names and texts that the case takes of an answer.
+    pub(super) fn values<'a>(case: &'a Case, answer: &'a Answer) -> impl Iterator<Item = (&'a str, &'a str)> {
+        case.take.iter().filter_map(|(name, pattern)| {
+            // Expressions are validated when the case is read.
+            let found = Regex::new(pattern).ok()?.captures(&answer.body)?.get(1)?;
+            Some((name.as_str(), found.as_str()))
+        })
     }
 
     /// The case with taken texts in place; `None` when it names none.

@@ -1,4 +1,6 @@
 //! Reads and writes `results.json`. Writes are atomic, and read errors name the file and the problem.
+//!
+//! Both directions mask secrets, because a file of an earlier release may hold some.
 
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
@@ -21,7 +23,9 @@ const RESULTS_BYTES_MAX: u64 = 512 << 20;
 pub fn write_results(results: &Results, out: &Path) -> anyhow::Result<PathBuf> {
     std::fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     let path = out.join(RESULTS_FILE);
-    let mut text = serde_json::to_string_pretty(results).context("cannot encode the results")?;
+    let mut results = results.clone();
+    results.mask_secrets()?;
+    let mut text = serde_json::to_string_pretty(&results).context("cannot encode the results")?;
     text.push('\n');
     parse(&text).with_context(|| format!("{} would not be readable again", path.display()))?;
     write_atomically(&path, text.as_bytes())?;
@@ -36,7 +40,9 @@ pub fn load(dir: &Path) -> anyhow::Result<Results> {
     let path = if dir.is_file() { dir.to_path_buf() } else { dir.join(RESULTS_FILE) };
     let file = tandem_text::open_unpacked(&path).with_context(|| format!("no results at {}", path.display()))?;
     let text = read_text(file).with_context(|| format!("cannot read {}", path.display()))?;
-    parse(&text).with_context(|| format!("{} is not usable", path.display()))
+    let mut results = parse(&text).with_context(|| format!("{} is not usable", path.display()))?;
+    results.mask_secrets()?;
+    Ok(results)
 }
 
 fn read_text(source: impl Read) -> anyhow::Result<String> {

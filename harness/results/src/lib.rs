@@ -7,6 +7,7 @@
 //! - [`experiments`]: their names and texts; [`rows`], [`ratios`], [`stats`]: from observations to measurements
 //! - [`cases`], [`client_calls`]: what the verdict on an API case means
 //! - [`history`]: the events of a fault scenario; [`host`]: the machine and its load
+//! - [`secrets`]: masks passwords and tokens in results, histories and logs
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,7 @@ mod observation;
 pub mod ratios;
 mod rename;
 pub mod rows;
+pub mod secrets;
 mod shell;
 pub mod stats;
 

@@ -144,6 +144,7 @@ impl LoginArgs {
                 ),
             },
         };
+        tandem_results::secrets::remember(&password);
         Ok(Credentials { user, password })
     }
 }

@@ -93,7 +93,8 @@ impl Run {
     /// When a file cannot be written.
     pub fn report(&self) -> Result<Results> {
         self.progress.clear();
-        let results = self.record.results();
+        let mut results = self.record.results();
+        results.mask_secrets()?;
         tandem_report::write_results(&results, &self.folder)?;
         tandem_report::render(&results, None, &self.folder)?;
         Ok(results)

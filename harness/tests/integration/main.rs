@@ -17,6 +17,7 @@ mod official_clients;
 mod rehearse;
 mod released;
 mod running;
+mod secrets;
 mod tandem_cluster;
 mod verify;
 mod verify_addresses;

@@ -16,8 +16,9 @@ use tandem_client::grpc::PORT_OFFSET;
 use tandem_client::raft::peer_of;
 use tandem_results::LogLine;
 use tandem_results::history::{Event, Recorder, Us, View};
+use tandem_results::secrets;
 use tandem_targets::membership::Membership;
-use tandem_targets::{Cluster, Node, secrets};
+use tandem_targets::{Cluster, Node};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -154,7 +155,7 @@ fn view(membership: &Membership, nodes: &[Node]) -> View {
 
 /// The lines of a growth that begin with a time. The others are parts of stack traces.
 fn lines(growth: &Growth, nodes: &[Node]) -> Vec<LogLine> {
-    let text = secrets::masked_log(&read(growth).unwrap_or_default());
+    let text = secrets::masked(&read(growth).unwrap_or_default());
     let home = growth.file.parent().and_then(Path::parent).unwrap_or(&growth.file).to_string_lossy();
     let line = |line: &str| LogLine {
         at_ms: growth.at as f64 / 1000.0,

@@ -13,6 +13,7 @@ mod measure;
 mod page;
 mod precision;
 mod schema;
+mod secrets;
 mod site;
 mod store;
 mod timeline;

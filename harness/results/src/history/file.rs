@@ -8,11 +8,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{Event, Header, prose, restarts};
+use crate::secrets;
 
 /// Maximum number of events that are kept. A run of ten minutes has half a million.
 pub(super) const EVENTS_MAX: usize = 5_000_000;
 
-/// Writes a history as JSON lines.
+/// Writes a history as JSON lines, without secrets.
 ///
 /// # Errors
 /// When the file cannot be written.
@@ -23,10 +24,20 @@ pub fn write<E: Serialize>(path: &Path, events: &[E]) -> Result<()> {
     }
     let mut file = BufWriter::new(std::fs::File::create(path).with_context(failed)?);
     for event in events {
-        serde_json::to_writer(&mut file, event).with_context(failed)?;
-        file.write_all(b"\n").with_context(failed)?;
+        let line = masked_line(event).with_context(failed)?;
+        writeln!(file, "{line}").with_context(failed)?;
     }
     file.flush().with_context(failed)
+}
+
+fn masked_line(event: &impl Serialize) -> serde_json::Result<String> {
+    let line = serde_json::to_string(event)?;
+    if !secrets::may_hold_secret(&line) {
+        return Ok(line);
+    }
+    let mut json = serde_json::to_value(event)?;
+    secrets::mask_json(&mut json);
+    Ok(json.to_string())
 }
 
 /// Reads a history from JSON lines.
