@@ -19,8 +19,7 @@ const TEMPLATES: [(&str, &str); 5] = [
     ("junit.xml", include_str!("assets/junit.xml")),
 ];
 const STYLE: &str = include_str!("assets/page.css");
-const SCRIPT: &str = include_str!("assets/page.js");
-const ANCHORS_SCRIPT: &str = include_str!("assets/anchors.js");
+const SCRIPT: &str = concat!(include_str!("assets/page.js"), include_str!("assets/anchors.js"));
 
 /// The templates, ready for use. An error of one is a bug in this crate, whatever the results contain.
 pub(crate) struct Renderer(Environment<'static>);
@@ -47,7 +46,6 @@ impl Renderer {
         environment.add_filter("xml", |text: String| format::markup(&text));
         environment.add_global("style", STYLE);
         environment.add_global("script", SCRIPT);
-        environment.add_global("anchors_script", ANCHORS_SCRIPT);
         for (name, source) in TEMPLATES {
             environment.add_template(name, source).with_context(|| format!("{name} is no template"))?;
         }
