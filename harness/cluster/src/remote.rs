@@ -55,6 +55,8 @@ pub(crate) async fn greet(node: &mut Node) -> Result<Value> {
         Ok(Err(ClientError::Connect { reason, .. })) => bail!("nothing answers at {}: {reason}", node.address),
         _ => bail!("nothing answers at {} within {} s", node.address, CONNECT_LIMIT.as_secs()),
     }
+    // A server that handles one connection at a time would wait for a request on this one.
+    drop(connection);
     let state = state(node).await;
     let has_timed_out =
         state.as_ref().is_err_and(|error| matches!(error.downcast_ref(), Some(ClientError::Timeout { .. })));
