@@ -4,12 +4,13 @@
 //! default, an address, a port or a folder is left out, so a new setting is listed without a change here.
 
 use indexmap::IndexMap;
+use tandem_results::secrets::{MASK, is_secret_property};
 
 use super::mariadb::PLATFORM;
 use super::process::CommandLine;
 use super::seat::Seat;
 use super::setup::DatabaseServer;
-use super::{LaunchOptions, NodeKind, nacos, secrets};
+use super::{LaunchOptions, NodeKind, nacos};
 
 /// The names of the settings that say where a node is, and which cluster it belongs to.
 const PLACEMENT: [&str; 22] = [
@@ -94,5 +95,7 @@ fn listed(settings: impl Iterator<Item = String>, seat: &Seat, defaults: &[Strin
     by_name.retain(|name, setting| {
         !PLACEMENT.contains(&name.as_str()) && !setting.contains(&home) && !defaults.contains(setting)
     });
-    by_name.values().map(|setting| secrets::masked_setting(setting)).collect()
+    let masked =
+        |(name, setting): (String, String)| if is_secret_property(&name) { format!("{name}={MASK}") } else { setting };
+    by_name.into_iter().map(masked).collect()
 }

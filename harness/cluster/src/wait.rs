@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
+use tandem_results::secrets;
 
 use super::ports::console_of;
 use super::ready::UNANNOUNCED_LEADER;
 use super::runtime::Runtime as _;
-use super::secrets::masked_log;
 use super::spec::is_first_generation;
 use super::{Cluster, HangWatch, LaunchOptions, Node, NodeKind, Progress, hang, is_of_jraft};
 
@@ -208,8 +208,8 @@ impl Cluster {
 
     fn has_ended<T>(&self, i: usize, how: &str, output: &str) -> anyhow::Result<T> {
         let lines: Vec<&str> = output.lines().collect();
-        let said = masked_log(&lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"));
-        let cause = masked_log(cause_of_end(output));
+        let said = secrets::masked(&lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"));
+        let cause = secrets::masked(cause_of_end(output));
         bail!("{} at {} ended by itself ({how}): {cause}\n{said}", self.target, self.node(i)?.address)
     }
 

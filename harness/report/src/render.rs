@@ -19,7 +19,7 @@ const TEMPLATES: [(&str, &str); 5] = [
     ("junit.xml", include_str!("assets/junit.xml")),
 ];
 const STYLE: &str = include_str!("assets/page.css");
-const SCRIPT: &str = include_str!("assets/page.js");
+const SCRIPT: &str = concat!(include_str!("assets/page.js"), include_str!("assets/anchors.js"));
 
 /// The templates, ready for use. An error of one is a bug in this crate, whatever the results contain.
 pub(crate) struct Renderer(Environment<'static>);

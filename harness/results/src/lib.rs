@@ -8,6 +8,7 @@
 //! - [`cases`], [`client_calls`]: what the verdict on an API case means
 //! - [`products`]: what each product documents, and the known causes of its findings
 //! - [`history`]: the events of a fault scenario; [`host`]: the machine and its load
+//! - [`secrets`]: masks passwords and tokens in results, histories and logs
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,7 @@ pub mod products;
 pub mod ratios;
 mod rename;
 pub mod rows;
+pub mod secrets;
 mod shell;
 pub mod stats;
 

@@ -36,7 +36,8 @@ pub(super) fn of_comparison(plan: &Plan) -> Vec<Step> {
             let expected = targets.iter().map(|target| start(target) + all_rounds(target)).sum();
             steps.push(Step { title: measure(targets), expected });
             if targets.iter().all(takes_faults) {
-                let step = |played: &Scenario| Step { title: scenario(played, targets), expected: length(played, targets) };
+                let step =
+                    |played: &Scenario| Step { title: scenario(played, targets), expected: length(played, targets) };
                 steps.extend(plan.scenarios.iter().map(step));
             }
         }

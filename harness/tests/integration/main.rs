@@ -17,8 +17,10 @@ mod official_clients;
 mod rehearse;
 mod released;
 mod running;
+mod secrets;
 mod tandem_cluster;
 mod verify;
+mod verify_addresses;
 #[path = "../common/verifying.rs"]
 mod verifying;
 mod workers;
