@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use tandem_results::experiments::fleet;
-use tandem_results::experiments::load::PROCESSOR_TIME_OF;
 use tandem_results::experiments::requests::{INTERFACE, REQUEST};
 use tandem_results::{Level, Results};
 
@@ -24,29 +23,11 @@ const ACCEPT: &str = "TANDEM_ACCEPT_FIGURES";
 const MARKS: [&str; 2] = ["<!-- figures: written by a test, see CONTRIBUTING.md -->\n", "<!-- end of figures -->\n"];
 
 /// The rows of the READMEs: the label of a headline figure, and its translation.
-const README: [(&str, &str); 7] = [
-    ("Sync latency", "同步延迟"),
-    ("Push latency", "推送延迟"),
-    ("Registrations", "注册吞吐量"),
-    ("Queries", "查询吞吐量"),
-    ("Publishes of configurations", "配置发布吞吐量"),
-    ("Reads of configurations", "配置读取吞吐量"),
-    ("Memory per node, idle", "单节点内存（空载）"),
-];
+const README: [(&str, &str); 3] =
+    [("Sync latency", "同步延迟"), ("Push latency", "推送延迟"), ("Memory per node, idle", "单节点内存（空载）")];
 
 /// The other words of that table.
-const TRANSLATIONS: [(&str, &str); 3] =
-    [("median", "中位数"), (", tuned", "，调短定时器后"), (", not warm", "，未充分预热")];
-
-const SERVERS: Option<(&str, &str)> = Some((PROCESSOR_TIME_OF, "servers"));
-
-/// The rows that the page of figures has besides the headlines.
-const CPU_TIME: [Headline; 4] = [
-    ("CPU time per 1,000 registrations", "load-register", SERVERS),
-    ("CPU time per 1,000 queries", "load-query", SERVERS),
-    ("CPU time per 1,000 publishes", "load-publish", SERVERS),
-    ("CPU time per 1,000 reads", "load-read", SERVERS),
-];
+const TRANSLATIONS: [(&str, &str); 2] = [("median", "中位数"), (", tuned", "，调短定时器后")];
 
 const DEPLOYMENT: Option<(&str, &str)> = Some((fleet::PHASE, "deployment"));
 
@@ -122,8 +103,7 @@ fn table(results: &Results, words: &[&str]) -> String {
         let cells = targets.iter().map(|it| group.cell(it, stat));
         Some([headline.0.to_owned()].into_iter().chain(cells).chain([ratio]).collect())
     };
-    let mut rows: Vec<Vec<String>> =
-        HEADLINES.iter().chain(&CPU_TIME).chain(FLEET.iter().map(|it| &it.0)).filter_map(row).collect();
+    let mut rows: Vec<Vec<String>> = HEADLINES.iter().chain(FLEET.iter().map(|it| &it.0)).filter_map(row).collect();
     if rows.iter().any(|it| it.last().unwrap() != format::NONE) {
         head.push(format!("{} over {}", head[0], head[1]));
     }
@@ -184,8 +164,6 @@ fn the_page_of_figures_is_that_of_the_published_runs() {
     let parts = [
         table(overview, &["latency", "burst"]),
         other_latencies(),
-        table(published("load", "3xtandem"), &["load"]),
-        table(published("load", "rnacos"), &["load"]),
         request_table(published("requests", "rnacos"), &[&GRPC_REQUESTS[..], &OTHER_REQUESTS].concat()),
         request_table(published("requests", "3xrnacos"), &GRPC_REQUESTS),
         table(published("fleet", "tandem"), &["fleet"]),
@@ -198,18 +176,16 @@ fn the_page_of_figures_is_that_of_the_published_runs() {
 
 #[test]
 fn the_table_of_the_readmes_is_from_one_commit_and_one_heap_size() {
-    let runs = ["overview", "load"].map(|it| published(it, "3xtandem"));
-    let [(commit, heap), other] = runs.map(|Results { run, .. }| {
-        (&run.git_commit[..7], run.command.split(' ').skip_while(|it| *it != "--heap").nth(1).unwrap())
-    });
-    assert_eq!((commit, heap), other);
-    let groups = runs.map(figures::groups);
+    let results = published("overview", "3xtandem");
+    let commit = &results.run.git_commit[..7];
+    let heap = results.run.command.split(' ').skip_while(|it| *it != "--heap").nth(1).unwrap();
+    let groups = figures::groups(results);
     let rows = README.map(|(label, _)| {
         let headline = HEADLINES.iter().find(|it| it.0 == label).unwrap();
-        let group = groups.iter().find_map(|it| group_of(it, headline)).unwrap();
-        [label.to_owned()].into_iter().chain(runs[0].targets.iter().map(|it| group.cell(&it.target, "p50"))).collect()
+        let group = group_of(&groups, headline).unwrap();
+        [label.to_owned()].into_iter().chain(results.targets.iter().map(|it| group.cell(&it.target, "p50"))).collect()
     });
-    let table = markdown_table("median", &headings(runs[0]), rows);
+    let table = markdown_table("median", &headings(results), rows);
     let deployment = deployment_table();
     compare_parts(
         "README.md",
