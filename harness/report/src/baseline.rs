@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use tandem_results::experiments::load::{PROCESSOR_TIME_OF, SERVERS};
-use tandem_results::{Answer, CaseResult, Fault, Level, Measurement, Outcome, Results};
+use tandem_results::{Answer, CaseResult, Fault, Level, Measurement, Outcome, Ratio, Results};
 
 use super::figures::{self, Group, Standing, variant_words};
 use super::page::{Block, Cell, Tone};
@@ -48,6 +48,8 @@ pub enum Move {
     RatioVanished,
     /// A ratio became better.
     Better,
+    /// The rounds of a figure disagree in one of the runs, and its ranges in both runs do not show a change.
+    Inconclusive,
 }
 
 impl Move {
@@ -64,11 +66,12 @@ impl Move {
             Move::Worse => ("Worse", "worse in ratio"),
             Move::RatioVanished => ("Ratios that vanished", "ratios vanished"),
             Move::Better => ("Better", "better in ratio"),
+            Move::Inconclusive => ("Inconclusive, because the rounds disagree", "inconclusive"),
         }
     }
 
     fn is_regression(self) -> bool {
-        !matches!(self, Move::NowKept | Move::NewlyPassing | Move::Appeared | Move::Better)
+        !matches!(self, Move::NowKept | Move::NewlyPassing | Move::Appeared | Move::Better | Move::Inconclusive)
     }
 }
 
@@ -286,12 +289,14 @@ struct Figure {
     /// Relative change that is accepted even with separate intervals.
     tolerance: f64,
     larger_is_better: bool,
+    /// Whether its rounds disagree in either run.
+    is_inconclusive: bool,
 }
 
 impl Comparison {
     /// Compares a figure, whose values are written by `text`.
     fn compare(&mut self, figure: Figure, text: impl Fn(f64) -> String, unit: &str) {
-        let Figure { what, before, after, tolerance, larger_is_better } = figure;
+        let Figure { what, before, after, tolerance, larger_is_better, is_inconclusive } = figure;
         let text = |it: &Standing| {
             let [value, low, high] = [it.value, it.low, it.high].map(&text);
             format!("{value}{unit} ({low}–{high})")
@@ -303,6 +308,8 @@ impl Comparison {
         let factor = if grew { after.value / before.value } else { before.value / after.value };
         if is_apart && factor - 1.0 > tolerance {
             self.add(if grew == larger_is_better { Move::Better } else { Move::Worse }, line(&text(&after)));
+        } else if is_inconclusive {
+            self.add(Move::Inconclusive, line(&text(&after)));
         }
     }
 }
@@ -324,11 +331,10 @@ fn compare_ratios(comparison: &mut Comparison, new: &Results, old: &Results, tol
         let (target, other) =
             if turned { (&ratio.denominator, &ratio.numerator) } else { (&ratio.numerator, &ratio.denominator) };
         let Some(before) = figures::standing(ratio, target, other) else { continue };
-        let after = new
-            .ratios
-            .iter()
-            .filter(|it| it.experiment == ratio.experiment && it.variant == ratio.variant && it.stat == ratio.stat)
-            .find_map(|it| figures::standing(it, target, other));
+        let is_same =
+            |it: &&Ratio| it.experiment == ratio.experiment && it.variant == ratio.variant && it.stat == ratio.stat;
+        let new_ratio = new.ratios.iter().filter(is_same).find(|it| figures::standing(it, target, other).is_some());
+        let after = new_ratio.and_then(|it| figures::standing(it, target, other));
         comparison.ratios_compared += u64::from(after.is_some());
         let mut what = format!("{} {}", ratio.experiment, ratio.stat);
         if !ratio.variant.is_empty() {
@@ -340,6 +346,7 @@ fn compare_ratios(comparison: &mut Comparison, new: &Results, old: &Results, tol
             after,
             tolerance,
             larger_is_better: catalogue::larger_is_better(unit_of(&groups, &ratio.experiment, &ratio.variant)),
+            is_inconclusive: ratio.inconclusive || new_ratio.is_some_and(|it| it.inconclusive),
         };
         comparison.compare(figure, format::factor, "");
     }
@@ -364,13 +371,14 @@ fn compare_processor_time(comparison: &mut Comparison, new: &Results, old: &Resu
         rounds.fold(all, |all, it| Standing { low: all.low.min(it), high: all.high.max(it), ..all })
     };
     for row in processor_times(old) {
-        let mut same = processor_times(new).filter(|it| (&it.target, &it.experiment) == (&row.target, &row.experiment));
+        let same = processor_times(new).find(|it| (&it.target, &it.experiment) == (&row.target, &row.experiment));
         let figure = Figure {
             what: format!("{} CPU time per 1,000 requests, {}", row.experiment, row.target),
             before: range(row),
-            after: same.next().map(range),
+            after: same.map(range),
             tolerance: PROCESSOR_TIME_TOLERANCE.max(tolerance),
             larger_is_better: false,
+            is_inconclusive: [Some(row), same].into_iter().flatten().any(|it| it.inconclusive.contains_key("p50")),
         };
         comparison.compare(figure, |ms| format!("{ms:.3}"), " ms");
     }

@@ -1,13 +1,27 @@
 //! The conditions of a run, and what in them weakens its figures.
 
 use indexmap::IndexSet;
-use tandem_results::experiments::foreign_cpu;
 use tandem_results::experiments::load::{DURABLE, LOST};
+use tandem_results::experiments::{About, burst, converge, foreign_cpu, latency, listeners, notify};
 use tandem_results::host::BUSY_SHARE_MAX;
 use tandem_results::{Conformance, Measurement, Results};
 
 use super::format;
+use super::headlines::HEADLINES;
 use super::sections::language::{Language, say};
+
+/// The experiments that have no warm-up.
+const WITHOUT_WARM_UP: [About; 9] = [
+    latency::SYNC,
+    latency::PUSH,
+    latency::PUSH_GRPC,
+    latency::DEREGISTER,
+    latency::READ_AFTER_WRITE,
+    notify::ABOUT,
+    converge::ABOUT,
+    listeners::TOLD,
+    burst::ABOUT,
+];
 
 fn foreign_rows(results: &Results) -> impl Iterator<Item = &Measurement> {
     results.measurements.iter().filter(|it| it.experiment == foreign_cpu::NAME)
@@ -100,6 +114,7 @@ pub(super) fn warnings(results: &Results, language: Language) -> Vec<String> {
             "标有“not warm”的负载没有达到稳定的速率，因此没有比值：{targets}。",
         ));
     }
+    warnings.extend(cold_jvms(results, language));
     if let Some(Conformance { reference, .. }) = &results.conformance
         && reference.starts_with("recordings")
     {
@@ -117,6 +132,30 @@ pub(super) fn warnings(results: &Results, language: Language) -> Vec<String> {
         ));
     }
     warnings
+}
+
+/// Names the figures that were measured without a warm-up at JVMs that the harness had just started.
+fn cold_jvms(results: &Results, language: Language) -> Option<String> {
+    let has_jvm = |name: &str| {
+        let targets = results.targets.iter().filter(|target| target.target == name);
+        targets.flat_map(|target| &target.nodes).any(|node| node.kind == "nacos")
+    };
+    let is_affected =
+        |about: &&About| results.measurements.iter().any(|row| row.experiment == about.name && has_jvm(&row.target));
+    let label = |about: &About| {
+        let headline = HEADLINES.iter().find(|(_, experiment, _)| *experiment == about.name);
+        language.figure(headline.map_or(about.title, |(label, ..)| label))
+    };
+    let labels: Vec<&str> = WITHOUT_WARM_UP.iter().filter(is_affected).map(label).collect();
+    if labels.is_empty() {
+        return None;
+    }
+    let figures = language.list(&labels);
+    Some(say!(
+        language,
+        "These figures have no warm-up, so the JVMs of Nacos were cold: {figures}. A warm JVM can be faster.",
+        "以下数据没有经过预热，测量时 Nacos 的 JVM 处于冷状态：{figures}。预热后的 JVM 可能更快。",
+    ))
 }
 
 /// The protocol of the clients as a sentence; `None` for results that do not name it or have no clients.

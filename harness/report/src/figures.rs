@@ -6,12 +6,14 @@ use std::collections::BTreeMap;
 use indexmap::IndexSet;
 use tandem_results::experiments::load::{MEASURE, PROCESSOR_TIME_OF};
 use tandem_results::experiments::{About, Shape};
+use tandem_results::resolution::{is_from_acknowledgement, resolution};
 use tandem_results::stats::{Distribution, Round, Variant};
-use tandem_results::{Measurement, Ratio, Results};
+use tandem_results::{Measurement, Range, Ratio, Results};
 
 use super::catalogue;
 use super::format;
-use super::precision::{self, has_enough_samples, is_from_acknowledgement};
+use super::precision::{self, has_enough_samples};
+use super::sections::language::{Language, say};
 
 /// The variant key for the direction of a write through a mixed cluster, e.g. `nacos→tandem`.
 pub(super) const DIRECTION: &str = "direction";
@@ -57,6 +59,8 @@ pub(super) struct Series {
     pub(super) notes: Vec<String>,
     /// Whether the target had not reached a steady rate.
     pub(super) not_warm: bool,
+    /// The figures whose rounds disagree, each with its range.
+    inconclusive: BTreeMap<String, Range>,
     /// Smaller figures are shown as a bound, and have no ratio.
     resolution: f64,
 }
@@ -135,7 +139,8 @@ impl Series {
             distribution,
             notes,
             not_warm: row.not_warm,
-            resolution: precision::resolution(&row.experiment, &row.variant, &row.unit),
+            inconclusive: row.inconclusive.clone(),
+            resolution: resolution(&row.experiment, &row.variant, &row.unit),
         }
     }
 
@@ -147,9 +152,42 @@ impl Series {
         self.stats.iter().find(|(name, _)| *name == stat).map(|(_, value)| *value)
     }
 
-    /// The figure `stat` with its unit.
+    /// Whether the rounds disagree about the figure `stat`.
+    pub(super) fn is_inconclusive(&self, stat: &str) -> bool {
+        self.inconclusive.contains_key(stat)
+    }
+
+    /// The range of the figure `stat` in words, if its rounds disagree.
+    pub(super) fn disagreement(&self, stat: &str, unit: &str, language: Language) -> Option<String> {
+        let range = self.inconclusive.get(stat)?;
+        let [low, high] = [range.low, range.high].map(|value| precision::shown(value, self.resolution, unit));
+        Some(say!(language, "{low} to {high}", "{low} 至 {high}"))
+    }
+
+    /// The figure `stat` with its unit. If its rounds disagree, their range stands in its place.
     pub(super) fn shown(&self, stat: &str, unit: &str) -> String {
-        self.stat(stat).map_or_else(|| format::NONE.to_owned(), |it| precision::shown(it, self.resolution, unit))
+        self.shown_in(Language::English, stat, unit)
+    }
+
+    /// [`Self::shown`] in a language.
+    pub(super) fn shown_in(&self, language: Language, stat: &str, unit: &str) -> String {
+        match (self.stat(stat), self.disagreement(stat, unit, language)) {
+            (None, _) => format::NONE.to_owned(),
+            (Some(_), Some(range)) => say!(language, "inconclusive ({range})", "无定论（{range}）"),
+            (Some(value), None) => precision::shown(value, self.resolution, unit),
+        }
+    }
+
+    /// What follows a figure in a table: the number of failed requests, and a mark if the target was not warm.
+    pub(super) fn remarks(&self, stat: &str) -> String {
+        let mut remarks = String::new();
+        if self.errors > 0 {
+            remarks += &format!(", {} failed", self.errors);
+        }
+        if self.not_warm && !self.is_inconclusive(stat) {
+            remarks += ", not warm";
+        }
+        remarks
     }
 
     /// Merges all directions of a target. Returns `None` when a histogram cannot be read, because quantiles of the
@@ -195,7 +233,8 @@ impl Group {
         variant_words(&variant)
     }
 
-    fn is_from_acknowledgement(&self) -> bool {
+    /// Whether the clock starts when a write is acknowledged.
+    pub(super) fn is_from_acknowledgement(&self) -> bool {
         is_from_acknowledgement(&self.name, &self.variant)
     }
 
@@ -227,7 +266,7 @@ impl Group {
     }
 
     /// Whether the figures are CPU time per 1,000 requests, of which each round has one.
-    fn is_cpu_time(&self) -> bool {
+    pub(super) fn is_cpu_time(&self) -> bool {
         self.variant.contains_key(PROCESSOR_TIME_OF)
     }
 
@@ -241,21 +280,20 @@ impl Group {
         self.of(target).map_or_else(|| format::NONE.to_owned(), |it| it.shown(stat, &self.unit))
     }
 
-    /// [`Group::shown`] with the number of failed requests, and a mark if the target was not warm.
+    /// [`Group::shown`] with the [`Series::remarks`].
     pub(super) fn cell(&self, target: &str, stat: &str) -> String {
-        let (errors, not_warm) = self.of(target).map_or((0, false), |it| (it.errors, it.not_warm));
-        let failed = if errors == 0 { String::new() } else { format!(", {errors} failed") };
-        format!("{}{failed}{}", self.shown(target, stat), if not_warm { ", not warm" } else { "" })
+        let remarks = self.of(target).map(|series| series.remarks(stat)).unwrap_or_default();
+        self.shown(target, stat) + &remarks
     }
 
     /// Ratio of `target` to `reference` in `stat`. The ratio comes from the results and is never computed here, because
-    /// a ratio without an interval has little value.
+    /// a ratio without an interval has little value. An inconclusive figure has no ratio.
     pub(super) fn standing(&self, results: &Results, stat: &str, target: &str, reference: &str) -> Option<Standing> {
         results
             .ratios
             .iter()
             .filter(|it| it.experiment == self.name && it.variant == self.variant && it.stat == stat)
-            .filter(|it| !self.cannot_resolve(it))
+            .filter(|it| !it.inconclusive && !self.cannot_resolve(it))
             .find_map(|it| standing(it, target, reference))
     }
 }
@@ -379,7 +417,8 @@ const LABELS: [(&str, &str, &str); 13] = [
 pub(super) fn variant_words(variant: &BTreeMap<String, String>) -> String {
     let words = variant.iter().map(|(key, value)| match LABELS.iter().find(|it| it.0 == key && it.1 == value) {
         Some((.., words)) => (*words).to_owned(),
-        None if key == "connections" => format!("{value} connections"),
+        None if key == "connections" || key == "listeners" => format!("{value} {key}"),
+        None if key == "concerned" => format!("a publish for {value}"),
         None => format!("{} {value}", key.replace(['_', '-'], " ")),
     });
     words.collect::<Vec<_>>().join(", ")
@@ -394,7 +433,7 @@ pub(super) fn target_names(results: &Results) -> Vec<String> {
     names.into_iter().cloned().collect()
 }
 
-/// The real clusters that a target has ratios to, in the order of the targets.
+/// The clusters that a target has ratios to, in the order of the targets.
 pub(super) fn references<'a>(results: &'a Results, target: &str) -> IndexSet<&'a str> {
     results.ratios.iter().filter(|it| it.numerator == target).map(|it| it.denominator.as_str()).collect()
 }

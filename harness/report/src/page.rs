@@ -137,7 +137,7 @@ pub(crate) struct Cell {
     pub(crate) link: String,
     /// The place of a target's colour in the palette.
     pub(crate) colour: Option<usize>,
-    /// The length of a bar below the text, in percent.
+    /// The length of a bar below the text, from 0 to 100 pixels. It does not depend on the width of the column.
     pub(crate) bar: Option<f64>,
     /// The text with its differing part, for formats that can mark it.
     pub(crate) marked: Option<Marked>,

@@ -33,6 +33,13 @@ pub(super) struct Scaling {
     pub(super) lines: Vec<Line>,
 }
 
+/// Where the figure for one value of a parameter is.
+struct Measured<'a> {
+    x: f64,
+    group: &'a Group,
+    target: &'a str,
+}
+
 /// The measurements of one target, or of one kind of node.
 #[derive(Debug)]
 pub(super) struct Line {
@@ -42,9 +49,29 @@ pub(super) struct Line {
     pub(super) target: String,
     /// The measurements in ascending order of the parameter.
     pub(super) points: Vec<Point>,
+    /// The values of the parameter whose figure is inconclusive, each with the text that says so.
+    inconclusive: Vec<(f64, String)>,
 }
 
 impl Line {
+    /// The line through the figure `stat` of these measurements. `target` gives it its colour.
+    fn through<'a>(name: &str, target: &str, stat: &str, measured: impl Iterator<Item = Measured<'a>>) -> Self {
+        let mut line =
+            Self { name: name.to_owned(), target: target.to_owned(), points: Vec::new(), inconclusive: Vec::new() };
+        for Measured { x, group, target } in measured {
+            let Some(series) = group.of(target) else { continue };
+            let Some(y) = series.stat(stat) else { continue };
+            // The drawing has rings for medians only.
+            let rounds = if stat == "p50" { series.rounds.clone() } else { Vec::new() };
+            line.points.push(Point { x, y, rounds });
+            if series.is_inconclusive(stat) {
+                line.inconclusive.push((x, series.shown(stat, &group.unit)));
+            }
+        }
+        line.points.sort_by(|a, b| a.x.total_cmp(&b.x));
+        line
+    }
+
     /// The growth in words; empty when there are too few measurements.
     pub(super) fn growth(&self) -> String {
         let growth = Growth::of(self.points.iter().map(|it| (it.x, it.y)));
@@ -63,6 +90,9 @@ impl Scaling {
 
     /// The figure of a line for a value of the parameter, with its unit.
     pub(super) fn shown(&self, line: &Line, value: f64) -> String {
+        if let Some((_, text)) = line.inconclusive.iter().find(|(x, _)| *x == value) {
+            return text.clone();
+        }
         let point = line.points.iter().find(|it| it.x == value);
         point.map_or_else(|| format::NONE.to_owned(), |it| format::value(it.y, &self.unit))
     }
@@ -133,13 +163,6 @@ fn stats(group: &Group) -> &'static [&'static str] {
     if group.shape() == Shape::Curve && group.has("p99") { &["p50", "p99"] } else { &["p50"] }
 }
 
-fn point(group: &Group, x: f64, target: &str, stat: &str) -> Option<Point> {
-    let series = group.of(target)?;
-    // Rounds store medians only.
-    let rounds = if stat == "p50" { series.rounds.clone() } else { Vec::new() };
-    Some(Point { x, y: series.stat(stat)?, rounds })
-}
-
 fn scaling(group: &Group, varied: &str, rest: &BTreeMap<String, String>, stat: &str, lines: Vec<Line>) -> Scaling {
     let rest = variant_words(rest);
     Scaling {
@@ -159,10 +182,9 @@ fn over_parameter(family: &Family<'_>) -> Vec<Scaling> {
             targets.push(&series.target);
         }
     }
-    let line = |target: &&str, stat| Line {
-        name: (*target).to_owned(),
-        target: (*target).to_owned(),
-        points: family.groups.iter().filter_map(|(x, group)| point(group, *x, target, stat)).collect(),
+    let line = |target: &str, stat: &str| {
+        let measured = family.groups.iter().map(|&(x, group)| Measured { x, group, target });
+        Line::through(target, target, stat, measured)
     };
     stats(first)
         .iter()
@@ -186,11 +208,9 @@ fn over_nodes(results: &Results, group: &Group) -> Vec<Scaling> {
     }
     let curves = stats(group).iter().filter_map(|stat| {
         let line = |(kind, targets): (&String, &Vec<(f64, &str)>)| {
-            let mut points: Vec<Point> = targets.iter().filter_map(|(x, it)| point(group, *x, it, stat)).collect();
-            points.sort_by(|a, b| a.x.total_cmp(&b.x));
-            let (_, target) = targets.first()?;
-            let is_curve = points.len() >= POINTS_MIN;
-            is_curve.then(|| Line { name: kind.clone(), target: (*target).to_owned(), points })
+            let (_, first) = targets.first()?;
+            let measured = targets.iter().map(|&(x, target)| Measured { x, group, target });
+            Some(Line::through(kind, first, stat, measured)).filter(|line| line.points.len() >= POINTS_MIN)
         };
         let lines: Vec<Line> = kinds.iter().filter_map(line).collect();
         (!lines.is_empty()).then(|| scaling(group, NODES, &group.variant, stat, lines))

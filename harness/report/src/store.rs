@@ -56,7 +56,9 @@ fn parse(text: &str) -> anyhow::Result<Results> {
         Some(other) => bail!("its schema is `{other}`; this version reads `{SCHEMA}`"),
         None => bail!("it has no `schema` field; this version reads `{SCHEMA}`"),
     }
-    serde_json::from_str(text).with_context(|| format!("it does not follow `{SCHEMA}`"))
+    let mut results: Results = serde_json::from_str(text).with_context(|| format!("it does not follow `{SCHEMA}`"))?;
+    results.mark_inconclusive();
+    Ok(results)
 }
 
 /// Writes a temporary file in the same folder, then renames it.

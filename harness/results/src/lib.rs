@@ -5,6 +5,7 @@
 //! says otherwise.
 //!
 //! - [`experiments`]: their names and texts; [`rows`], [`ratios`], [`stats`]: from observations to measurements
+//! - [`resolution`], `inconclusive`: what a measurement can support
 //! - [`cases`], [`client_calls`]: what the verdict on an API case means
 //! - [`history`]: the events of a fault scenario; [`host`]: the machine and its load
 
@@ -19,11 +20,13 @@ pub mod experiments;
 mod fault;
 pub mod history;
 pub mod host;
+mod inconclusive;
 mod measurement;
 mod named;
 mod observation;
 pub mod ratios;
 mod rename;
+pub mod resolution;
 pub mod rows;
 mod shell;
 pub mod stats;
@@ -37,7 +40,7 @@ pub use fault::{
     Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolation, Lane, LogLine, TimelineEvent, TimelineSample,
     unseen_bugs,
 };
-pub use measurement::{Agreement, Measurement, PairCheck, Ratio, RoundStats, WindowCheck};
+pub use measurement::{Agreement, Measurement, PairCheck, Range, Ratio, RoundStats, WindowCheck};
 pub use observation::{Observation, keep_first};
 pub use shell::quoted;
 

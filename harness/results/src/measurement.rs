@@ -43,9 +43,21 @@ pub struct Measurement {
     /// Anything the reader must know, e.g. that the generator fell behind.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// Load only: the target had not reached a steady rate, so the row has no ratio.
+    /// Load only: the target had no steady rate, in its warm-up or over the rounds. The row has no ratio.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub not_warm: bool,
+    /// The figures whose rounds disagree, `p50` or `p99`, each with its range over the rounds.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub inconclusive: BTreeMap<String, Range>,
+}
+
+/// The lowest and the highest value that a figure had in a round.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Range {
+    /// The lowest value.
+    pub low: f64,
+    /// The highest value.
+    pub high: f64,
 }
 
 /// One round's share of a measurement.
@@ -200,4 +212,7 @@ pub struct Ratio {
     /// Whether the ends are the extreme ratios of single rounds: a confidence interval needs five rounds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_range: bool,
+    /// Whether the rounds of either target disagree. Only the range from `low` to `high` is known then.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub inconclusive: bool,
 }

@@ -1,26 +1,40 @@
-//! Every target over the all-real one, and Tandem over r-nacos, row by row.
+//! The ratios between the targets of a run, row by row.
 
 use super::rows::{RowKey, Rows};
 use crate::stats::{Distribution, Round, Stat, derived_seed, has_confidence, ratio};
 use crate::{Ratio, Target};
 
-/// Pairs of targets to compare, of the same size and protocol: each target with another node over a reference whose nodes
-/// are all real, and Tandem over r-nacos.
+/// The kind of a node of real Nacos.
+const NACOS: &str = "nacos";
+
+/// The numerator and the denominator of each comparison. Both have the same size and protocol. Every other target is
+/// compared with real Nacos, and two other products are compared in the order of the command line.
 pub(crate) fn pairs(targets: &[Target]) -> Vec<(&str, &str)> {
-    let is_all = |it: &Target, kind: &str| !it.nodes.is_empty() && it.nodes.iter().all(|node| node.kind == kind);
     let mut pairs = Vec::new();
-    for below in targets {
-        // Logins at the reference alone would flatter the target.
-        let is_fair = |it: &Target| it.authenticated || !below.authenticated;
-        let is_alike =
-            |it: &Target| it.nodes.len() == below.nodes.len() && it.protocol == below.protocol && is_fair(it);
-        let is_compared =
-            |it| is_all(below, "nacos") && !is_all(it, "nacos") || is_all(below, "rnacos") && is_all(it, "tandem");
-        for above in targets.iter().filter(|it| is_alike(it) && is_compared(it)) {
-            pairs.push((above.target.as_str(), below.target.as_str()));
+    for (below_position, below) in targets.iter().enumerate() {
+        for (above_position, above) in targets.iter().enumerate() {
+            let is_alike = above.nodes.len() == below.nodes.len() && above.protocol == below.protocol;
+            // Authentication at the denominator alone would flatter the numerator.
+            let is_fair = above.authenticated || !below.authenticated;
+            let goes_first = above_position < below_position || above.authenticated != below.authenticated;
+            let is_compared = match (product(above), product(below)) {
+                (Some(NACOS), _) => false,
+                (_, Some(NACOS)) => true,
+                (Some(one), Some(other)) => one != other && goes_first,
+                _ => false,
+            };
+            if is_alike && is_fair && is_compared {
+                pairs.push((above.target.as_str(), below.target.as_str()));
+            }
         }
     }
     pairs
+}
+
+/// The kind of all nodes of a target; `None` for a mixed cluster.
+fn product(target: &Target) -> Option<&str> {
+    let kind = target.nodes.first()?.kind.as_str();
+    target.nodes.iter().all(|node| node.kind == kind).then_some(kind)
 }
 
 /// All ratios that the rows allow; a row with too few rounds or values gives none, and neither does load at a target
@@ -67,6 +81,7 @@ fn of_row<'a>(
             low: found.low,
             high: found.high,
             is_range: !has_confidence(numerator, denominator),
+            inconclusive: false,
         })
     })
 }
@@ -102,9 +117,13 @@ mod tests {
     }
 
     #[test]
-    fn tandem_is_also_compared_with_rnacos() {
-        let targets = ["tandem", "rnacos", "nacos"].map(|kind| target(kind, &[kind]));
-        assert_eq!(pairs(&targets), [("tandem", "rnacos"), ("tandem", "nacos"), ("rnacos", "nacos")]);
+    fn other_products_are_compared_in_the_order_of_the_command_line() {
+        for [first, second] in [["tandem", "rnacos"], ["rnacos", "tandem"], ["url", "tandem"]] {
+            let mut targets = [first, second, "nacos"].map(|kind| target(kind, &[kind]));
+            assert_eq!(pairs(&targets), [(first, second), (first, "nacos"), (second, "nacos")]);
+            targets[1].authenticated = true;
+            assert_eq!(pairs(&targets[..2]), [(second, first)]);
+        }
     }
 
     #[test]
@@ -131,7 +150,6 @@ mod tests {
         };
         assert_eq!(found([500.0, 480.0, 520.0], false), (2, String::new()));
         assert_eq!(found([500.0, 480.0, 520.0], true), (0, "nn".to_owned()));
-        assert_eq!(found([204.0, 304.0, 577.0], false), (0, "nn".to_owned()));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! All observations of a run, by row.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 
 use indexmap::IndexMap;
 
@@ -29,12 +29,9 @@ pub struct Rows {
     rows: IndexMap<RowKey, Distribution>,
     /// Generator lag of every open-loop experiment, by target and experiment.
     lag: BTreeMap<(String, &'static str), Round>,
-    /// The experiments whose target had not reached a steady rate, by target and experiment.
-    cold: BTreeSet<(String, &'static str)>,
+    /// The rows whose target had no steady rate at the end of a warm-up.
+    cold: HashSet<RowKey>,
 }
-
-/// A target whose rate in the last round exceeds that in the first by this factor was still warming up.
-const GROWTH_MAX: f64 = 1.25;
 
 /// A generator later than this at the 99th percentile did not keep its schedule.
 pub const GENERATOR_LAG_P99_MS_MAX: f64 = 10.0;
@@ -43,13 +40,14 @@ impl Rows {
     /// Takes what one experiment observed at `target` in `round`, counted from 0.
     pub fn add(&mut self, target: &str, round: usize, observation: Observation) {
         let Observation { experiment, variant, unit, values, errors, notes, generator_lag, is_cold } = observation;
+        let key = RowKey { target: target.to_owned(), experiment, variant, unit };
         if is_cold {
-            self.cold.insert((target.to_owned(), experiment));
+            self.cold.insert(key.clone());
         }
         if let Some(lag) = generator_lag {
             self.lag.entry((target.to_owned(), experiment)).or_default().merge(&lag);
         }
-        let row = self.rows.entry(RowKey { target: target.to_owned(), experiment, variant, unit }).or_default();
+        let row = self.rows.entry(key).or_default();
         row.rounds.resize_with(row.rounds.len().max(round + 1), Round::new);
         if let Some(it) = row.rounds.get_mut(round) {
             it.merge(&values);
@@ -99,15 +97,9 @@ impl Rows {
             .collect()
     }
 
-    /// Whether the target had reached a steady rate in the experiment of a row. Only load can be cold.
+    /// Whether every warm-up of a row ended with a steady rate. Only load can be cold.
     pub(crate) fn is_warm(&self, key: &RowKey) -> bool {
-        let is_its_rate = |it: &RowKey| it.target == key.target && it.experiment == key.experiment && it.unit == "1/s";
-        let grows = |row: &Distribution| {
-            let mut medians = row.rounds.iter().filter(|it| !it.is_empty()).map(|it| it.quantile(0.5));
-            medians.next().zip(medians.next_back()).is_some_and(|(first, last)| last > first * GROWTH_MAX)
-        };
-        !self.cold.contains(&(key.target.clone(), key.experiment))
-            && !self.rows.iter().any(|(other, row)| is_its_rate(other) && grows(row))
+        !self.cold.contains(key)
     }
 
     /// The rows that two targets can be compared by.

@@ -256,7 +256,7 @@ impl Distribution {
             rounds: self.rounds.iter().map(Round::stats).collect(),
             histogram: whole.encode(),
             notes: self.notes.clone(),
-            not_warm: false,
+            ..Measurement::default()
         })
     }
 }

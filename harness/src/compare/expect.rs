@@ -1,7 +1,8 @@
 //! Expectations as data: thresholds on measurements, ratios and conformance, for use as a gate.
 //!
 //! An expectation whose figure is missing in the run is **unknown** and never counts as held: a gate that passes
-//! because nothing was measured is useless.
+//! because nothing was measured is useless. A figure whose rounds disagree is judged by its range: the expectation holds
+//! or fails only if it does so for the whole range.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -10,7 +11,7 @@ use anyhow::{Context, bail};
 use serde::Deserialize;
 use tandem_faults::check::Check;
 use tandem_results::cases::is_open;
-use tandem_results::{CaseResult, Level, Outcome, Results};
+use tandem_results::{CaseResult, Level, Measurement, Outcome, Range, Ratio, Results};
 use tandem_text::Text;
 use tandem_text::typos;
 
@@ -102,6 +103,8 @@ pub struct Judged {
     pub what: String,
     /// The figure, if the run holds it.
     pub value: Option<f64>,
+    /// The range of the figure, if its rounds disagree.
+    pub inconclusive: Option<Range>,
     /// The expectation in words.
     pub bound: String,
     /// Held; `None` is unknown.
@@ -153,9 +156,8 @@ fn check_keys(text: &str) -> anyhow::Result<()> {
 impl Expectation {
     fn judge(&self, results: &Results) -> Judged {
         let value = self.figure.value(results).filter(|value| value.is_finite());
-        let held = value.map(|value| {
-            self.at_most.is_none_or(|most| value <= most) && self.at_least.is_none_or(|least| value >= least)
-        });
+        let inconclusive = self.figure.inconclusive(results);
+        let held = value.and_then(|value| self.holds(inconclusive.unwrap_or(Range { low: value, high: value })));
         let bound = [
             self.at_most.map(|most| format!("at most {most}")),
             self.at_least.map(|least| format!("at least {least}")),
@@ -168,7 +170,20 @@ impl Expectation {
             }
             _ => Vec::new(),
         };
-        Judged { what: self.what.clone(), value, bound, held, missing, unexplained }
+        Judged { what: self.what.clone(), value, inconclusive, bound, held, missing, unexplained }
+    }
+
+    /// Whether a range lies within the bounds; `None` if only a part of it does.
+    fn holds(&self, range: Range) -> Option<bool> {
+        let least = self.at_least.unwrap_or(f64::NEG_INFINITY);
+        let most = self.at_most.unwrap_or(f64::INFINITY);
+        if range.low >= least && range.high <= most {
+            Some(true)
+        } else if range.high < least || range.low > most {
+            Some(false)
+        } else {
+            None
+        }
     }
 }
 
@@ -204,12 +219,37 @@ impl Figure {
         found.unwrap_or_default()
     }
 
+    /// The row that the figure is a statistic of.
+    fn row<'a>(&self, results: &'a Results) -> Option<&'a Measurement> {
+        let Figure::Measurement { target, experiment, variant, .. } = self else { return None };
+        let mut rows = results.measurements.iter();
+        rows.find(|row| row.target == *target && row.experiment == *experiment && contains(&row.variant, variant))
+    }
+
+    fn ratio<'a>(&self, results: &'a Results) -> Option<&'a Ratio> {
+        let Figure::Ratio { experiment, variant, stat, numerator, denominator } = self else { return None };
+        results.ratios.iter().find(|ratio| {
+            ratio.experiment == *experiment
+                && ratio.stat == *stat
+                && ratio.numerator == *numerator
+                && ratio.denominator == *denominator
+                && contains(&ratio.variant, variant)
+        })
+    }
+
+    /// The range of the figure, if its rounds disagree.
+    fn inconclusive(&self, results: &Results) -> Option<Range> {
+        if let Figure::Measurement { stat, .. } = self {
+            return self.row(results)?.inconclusive.get(stat).copied();
+        }
+        let ratio = self.ratio(results).filter(|ratio| ratio.inconclusive)?;
+        Some(Range { low: ratio.low, high: ratio.high })
+    }
+
     fn value(&self, results: &Results) -> Option<f64> {
         match self {
-            Figure::Measurement { target, experiment, variant, stat } => {
-                let row = results.measurements.iter().find(|row| {
-                    row.target == *target && row.experiment == *experiment && contains(&row.variant, variant)
-                })?;
+            Figure::Measurement { stat, .. } => {
+                let row = self.row(results)?;
                 if row.samples == 0 && stat != "samples" {
                     return None;
                 }
@@ -224,17 +264,7 @@ impl Figure {
                     _ => return None,
                 })
             }
-            Figure::Ratio { experiment, variant, stat, numerator, denominator } => results
-                .ratios
-                .iter()
-                .find(|ratio| {
-                    ratio.experiment == *experiment
-                        && ratio.stat == *stat
-                        && ratio.numerator == *numerator
-                        && ratio.denominator == *denominator
-                        && contains(&ratio.variant, variant)
-                })
-                .map(|ratio| ratio.value),
+            Figure::Ratio { .. } => self.ratio(results).map(|ratio| ratio.value),
             Figure::Agreement { target } => {
                 let scenarios = results.faults.iter().filter(|fault| fault.target == *target);
                 let checks = scenarios.flat_map(|fault| &fault.checks);
@@ -319,6 +349,23 @@ mod tests {
         };
         assert_eq!(parse(&text(0.01)).judge(&run())[0].held, Some(true));
         assert_eq!(parse(&text(0.001)).judge(&run())[0].held, Some(false));
+    }
+
+    #[test]
+    fn a_figure_whose_rounds_disagree_is_judged_by_its_whole_range() {
+        // The rounds of this rate reach from 3,981 to 14,385, and its median is 4,719.
+        let stored = "compat/released/results/7834b002-20270109-025039-load.json.gz";
+        let results = tandem_report::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join(stored)).unwrap();
+        let held = |bound: &str| {
+            let text = format!(
+                "[[expect]]\nwhat = \"w\"\n{bound}\nmeasurement = {{ target = \"3xnacos@2.3.2\", \
+                 experiment = \"load-query\", variant = {{ mode = \"saturation\" }}, stat = \"p50\" }}"
+            );
+            parse(&text).judge(&results)[0].held
+        };
+        assert_eq!([held("at_least = 3000"), held("at_most = 15000")], [Some(true); 2]);
+        assert_eq!([held("at_least = 15000"), held("at_most = 3000")], [Some(false); 2]);
+        assert_eq!([held("at_least = 4500"), held("at_most = 5000")], [None; 2]);
     }
 
     #[test]

@@ -207,6 +207,7 @@ impl Record {
         results.skipped.extend(self.rows.without_values());
         results.measurements = self.rows.measurements();
         results.ratios = ratios::ratios(&self.rows, &results.targets, results.run.seed);
+        results.mark_inconclusive();
         for Name { target, name } in &self.names {
             results.rename(target, name);
         }

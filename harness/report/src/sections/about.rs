@@ -3,7 +3,7 @@
 use indexmap::{IndexMap, IndexSet};
 use tandem_results::Results;
 
-use super::target_cell;
+use super::{procedure, target_cell};
 use crate::figures::Group;
 use crate::format;
 use crate::page::{Block, Cell, Section, Table};
@@ -35,15 +35,16 @@ pub(super) fn method(results: &Results, groups: &[Group]) -> Section {
 
 /// A description of each method. Experiments with the same one share it.
 pub(crate) fn methods<'a>(groups: impl IntoIterator<Item = &'a Group>) -> Vec<Block> {
-    let mut titles: IndexMap<&str, IndexSet<&str>> = IndexMap::new();
-    for experiment in
-        groups.into_iter().map(|group| group.experiment).filter(|experiment| !experiment.method.is_empty())
-    {
-        titles.entry(experiment.method).or_default().insert(experiment.title);
+    let mut groups_by_method: IndexMap<&str, Vec<&Group>> = IndexMap::new();
+    for group in groups.into_iter().filter(|group| !group.experiment.method.is_empty()) {
+        groups_by_method.entry(group.experiment.method).or_default().push(group);
     }
-    let mut blocks = Vec::from_iter((!titles.is_empty()).then(|| Block::text(ONE_RUN)));
-    for (method, titles) in titles {
+    let mut blocks = Vec::from_iter((!groups_by_method.is_empty()).then(|| Block::text(ONE_RUN)));
+    for (method, groups) in groups_by_method {
+        let titles: IndexSet<&str> = groups.iter().map(|group| group.experiment.title).collect();
         blocks.extend([Block::heading(&Vec::from_iter(titles).join(", ")), Block::text(method)]);
+        let details: IndexSet<String> = groups.into_iter().flat_map(procedure::of).collect();
+        blocks.extend(details.iter().map(|detail| Block::text(detail)));
     }
     blocks
 }

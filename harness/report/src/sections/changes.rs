@@ -8,7 +8,7 @@ use super::faults::{self, Felt};
 use super::language::{Language, say};
 use super::measurements::is_incidental;
 use crate::catalogue::larger_is_better;
-use crate::figures::Group;
+use crate::figures::{Group, Series};
 use crate::page::Cell;
 use crate::{format, headlines};
 
@@ -27,6 +27,8 @@ pub(super) enum Change {
     Worse,
     Better,
     Unclear,
+    /// The measurement supports no comparison.
+    NotJudged,
 }
 
 impl Change {
@@ -75,16 +77,18 @@ fn figure(
     let (own_value, other_value) = (own.stat("p50")?, other.stat("p50")?);
     let standing = group.standing(results, "p50", &own.target, &other.target);
     let is_cold = own.not_warm || other.not_warm;
+    let is_inconclusive = own.is_inconclusive("p50") || other.is_inconclusive("p50");
     let change = match standing {
+        _ if is_inconclusive || is_cold => Change::NotJudged,
         Some(standing) if !standing.clear() => Change::Unclear,
         Some(standing) if standing.better(&group.unit) => Change::Better,
         Some(_) => Change::Worse,
-        None if is_cold || own.errors > 0 => Change::Unclear,
+        None if own.errors + other.errors > 0 => Change::NotJudged,
         None if larger_is_better(&group.unit) => Change::of(other_value, own_value),
         None => Change::of(own_value, other_value),
     };
     let label = language.figure(label);
-    let (now, before) = (own.shown("p50", &group.unit), other.shown("p50", &group.unit));
+    let (now, before) = (own.shown_in(language, "p50", &group.unit), other.shown_in(language, "p50", &group.unit));
     let sentence = say!(language, "{label}: {now} in place of {before}.", "{label}：由 {before} 变为 {now}。");
     let samples = if own.samples == other.samples {
         format::count(own.samples)
@@ -99,9 +103,13 @@ fn figure(
         Some((factor, range, _)) => {
             say!(language, "; a factor of {factor} ({range}). ", "；相差 {factor} 倍（{range}）。")
         }
+        None if is_inconclusive => say!(language, "; the rounds disagree. ", "；各轮结果不一致。"),
         None if is_cold => say!(language, "; a server was not warm. ", "；有服务器未充分预热。"),
         None => say!(language, "; no interval. ", "；没有区间。"),
     };
+    if change == Change::NotJudged {
+        note += tendency(own, other, &group.unit, language);
+    }
     let (failed, failed_before) = (own.errors, other.errors);
     if failed + failed_before > 0 {
         note += &say!(
@@ -114,12 +122,31 @@ fn figure(
     Some((change, Cell::new(sentence).note(note.trim_end()).link("#figures")))
 }
 
+/// Says so if no round of one side comes near a round of the other. A large loss or gain stays visible that way.
+fn tendency(own: &Series, other: &Series, unit: &str, language: Language) -> &'static str {
+    let is_far_below = |low: &Series, high: &Series| {
+        let highest = low.rounds.iter().copied().reduce(f64::max);
+        let lowest = high.rounds.iter().copied().reduce(f64::min);
+        highest.zip(lowest).is_some_and(|(highest, lowest)| highest * FACTOR_MIN < lowest)
+    };
+    let (is_lower, is_higher) = (is_far_below(own, other), is_far_below(other, own));
+    if !is_lower && !is_higher {
+        ""
+    } else if is_higher == larger_is_better(unit) {
+        language
+            .pick("It was better in every round, by a factor of more than 2. ", "每一轮都比原来的任何一轮好一倍以上。")
+    } else {
+        language
+            .pick("It was worse in every round, by a factor of more than 2. ", "每一轮都比原来的任何一轮差一倍以上。")
+    }
+}
+
 /// What a reader must know to weigh a figure.
 fn caveat(results: &Results, pair: Pair<'_>, group: &Group, language: Language) -> String {
     let (reference, cores) = (&pair.reference.target, results.run.host.cores);
     let has_timers = pair.reference.nacos_release().is_some() && !reference.ends_with(TUNED);
     let tuned = format!("{reference}/{TUNED}");
-    let without_timers = match group.of(&tuned).map(|series| series.shown("p50", &group.unit)) {
+    let without_timers = match group.of(&tuned).map(|series| series.shown_in(language, "p50", &group.unit)) {
         Some(figure) => say!(language, "With short timers it takes {figure}.", "调短定时器后为 {figure}。"),
         None => {
             say!(language, "The target {tuned} measures it with short ones.", "目标 {tuned} 可在调短定时器后测量。")

@@ -87,6 +87,9 @@ fn blocks(question: &Question<'_>, groups: &[Group], language: Language) -> Vec<
     };
     let or_nothing = |sentences: Vec<Cell>| match (sentences.is_empty(), changes.is_empty()) {
         (false, _) => Block::List(sentences),
+        (true, false) if changes.iter().any(|(change, _)| *change == Change::NotJudged) => {
+            Block::text(language.pick("Nothing that this run could judge.", "本次能够判断的各项中没有。"))
+        }
         (true, false) => Block::text(language.pick("Nothing that this run measured.", "本次测量的各项中没有。")),
         (true, true) => {
             Block::text(language.pick("This run measured no speed and no fault.", "本次运行未测量速度，也未注入故障。"))
@@ -99,6 +102,11 @@ fn blocks(question: &Question<'_>, groups: &[Group], language: Language) -> Vec<
     if !unclear.is_empty() {
         blocks
             .extend([Block::heading(language.pick("What stays about the same", "哪些基本不变")), Block::List(unclear)]);
+    }
+    let not_judged = listed(Change::NotJudged);
+    if !not_judged.is_empty() {
+        blocks.push(Block::heading(language.pick("What could not be judged", "哪些无法判断")));
+        blocks.push(Block::List(not_judged));
     }
     blocks.push(Block::heading(language.pick("What stops working", "哪些将无法使用")));
     blocks.extend(losses::blocks(question, language));

@@ -6,6 +6,7 @@ use tandem_results::experiments::fleet::{PHASE, SECOND, TIMELINE};
 use tandem_results::experiments::load::MEASURE;
 use tandem_results::experiments::{Shape, memory, startup};
 
+use super::language::Language;
 use super::{colour_of, requests, target_cell};
 use crate::figures::{self, Group, Series};
 use crate::page::{Block, Cell, Section, Table, Tone};
@@ -15,6 +16,11 @@ use crate::{conditions, format};
 
 /// The most drawings of a fleet. A run has two for each phase.
 const FLEET_DRAWINGS_MAX: usize = 20;
+
+/// Explains the figures that have a range in place of a value.
+pub(super) const INCONCLUSIVE: &str = "A figure is inconclusive if its rounds disagree: the highest is more than twice the \
+    lowest, or a rate rises or falls by more than a quarter from the first round to the last. Such a figure is shown as \
+    its range over the rounds, and has no ratio.";
 
 const CURVES: &str = "Each curve is a whole distribution: the share of the operations that was done after a time. A flat \
     stretch between two steps means two ways of being served.";
@@ -29,6 +35,10 @@ pub(super) fn sections(results: &Results, groups: &[Group]) -> anyhow::Result<Ve
     let mut overview = Vec::from_iter(table(results, &single).block());
     if !overview.is_empty() {
         overview.extend(ratios(results, groups).block().map(|table| Block::folded("Every ratio", vec![table])));
+        let mut all_series = single.iter().flat_map(|group| &group.series);
+        if all_series.any(|series| series.is_inconclusive("p50") || series.is_inconclusive("p99")) {
+            overview.push(Block::note(INCONCLUSIVE));
+        }
         overview.extend(notes(&single));
         overview.push(Block::note(&conditions::machine(results)));
     }
@@ -93,6 +103,11 @@ fn notes(groups: &[&Group]) -> Vec<Block> {
 }
 
 fn cell(results: &Results, group: &Group, target: &str, stat: &str) -> Cell {
+    if let Some(series) = group.of(target)
+        && let Some(range) = series.disagreement(stat, &group.unit, Language::English)
+    {
+        return Cell::new(format!("inconclusive{}", series.remarks(stat))).note(range).tone(Tone::Unsure);
+    }
     let mut cell = Cell::new(group.cell(target, stat));
     let reference = figures::reference_for(results, target);
     if let Some(standing) = reference.and_then(|reference| group.standing(results, stat, target, &reference)) {
@@ -102,9 +117,19 @@ fn cell(results: &Results, group: &Group, target: &str, stat: &str) -> Cell {
             (factor, range, None) => cell.note(format!("no clear difference: {factor}× ({range})")),
         };
     }
-    let top = group.series.iter().filter_map(|series| series.stat(stat)).fold(0.0, f64::max);
-    let value = group.of(target).and_then(|series| series.stat(stat)).filter(|_| top > 0.0 && group.series.len() > 1);
-    Cell { bar: value.map(|value| (value / top * 100.0).round()), ..cell }
+    Cell { bar: bar(group, target, stat), ..cell }
+}
+
+/// A figure in percent of the largest one in its row. `None` unless the row has two figures with a value.
+fn bar(group: &Group, target: &str, stat: &str) -> Option<f64> {
+    let value_of = |series: &Series| series.stat(stat).filter(|_| !series.is_inconclusive(stat));
+    let values: Vec<f64> = group.series.iter().filter_map(value_of).collect();
+    let largest = values.iter().copied().fold(0.0, f64::max);
+    if values.len() < 2 || largest <= 0.0 {
+        return None;
+    }
+    let percent = value_of(group.of(target)?)? / largest * 100.0;
+    Some((percent * 100.0).round() / 100.0)
 }
 
 /// Each target over each cluster that it has a ratio to.

@@ -6,7 +6,7 @@
 //! - `measurements`: latencies, rates and sizes; `requests`: the CPU time of each kind of request
 //! - `faults`: scenarios, each with its `timeline`
 //! - `verdicts`: the tables of `verify`, official clients, generated requests and attacks
-//! - `about`: what was skipped, the method, and the command
+//! - `about`: what was skipped, the method, and the command; `procedure`: the parts of a method that differ between runs
 
 pub(crate) mod about;
 pub(crate) mod cases;
@@ -18,6 +18,7 @@ mod gaps;
 pub(crate) mod language;
 pub(crate) mod losses;
 pub(crate) mod measurements;
+mod procedure;
 pub(crate) mod requests;
 mod timeline;
 pub(crate) mod upgrade;

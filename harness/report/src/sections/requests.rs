@@ -1,15 +1,20 @@
-//! The CPU time of every kind of request, with Tandem's worst ratio first.
+//! The CPU time of every kind of request, beginning with the request at which the first product is furthest behind.
 
-use tandem_results::Results;
+use std::collections::BTreeSet;
+
+use tandem_results::experiments::load::WARMED_UP;
 use tandem_results::experiments::requests::{ABOUT, INTERFACE, REQUEST};
+use tandem_results::{Results, Target};
 
+use super::measurements::INCONCLUSIVE;
 use super::target_cell;
 use crate::figures::{self, Group, Standing};
 use crate::format;
 use crate::page::{Block, Cell, Section, Table, Tone};
 
-const EXPLANATION: &str = "Medians of the rounds. The worst ratio is the highest one of a Tandem cluster over another \
-    server; above 1, Tandem takes more. A dash means that a server lacks the request.";
+const EXPLANATION: &str = "Medians of the rounds. The worst ratio is the highest ratio to another server that the first \
+    product on the command line has, real Nacos aside. Above 1, that product takes more CPU time. A dash means that a \
+    server lacks the request.";
 
 /// Whether a group belongs into this section, and into no other.
 pub(crate) fn has(group: &Group) -> bool {
@@ -30,17 +35,20 @@ pub(crate) fn section(results: &Results, groups: &[Group]) -> Section {
         let worst = worst.as_ref().map_or_else(|| Cell::new(format::NONE), Worst::cell);
         table.rows.push([request, interface].map(Cell::new).into_iter().chain(figures).chain([worst]).collect());
         for series in &group.series {
-            let first = series.notes.first().filter(|_| series.errors > 0);
+            let first = series.notes.iter().find(|note| *note != WARMED_UP).filter(|_| series.errors > 0);
             notes.extend(
                 first.map(|note| Block::note(&format!("{request} by {interface} at {}: {note}", series.target))),
             );
         }
     }
+    if rows.iter().flat_map(|(group, _)| &group.series).any(|series| series.is_inconclusive("p50")) {
+        notes.insert(0, Block::note(INCONCLUSIVE));
+    }
     let blocks = table.block().map(|table| [Block::note(EXPLANATION), table].into_iter().chain(notes).collect());
     Section::new("requests", ABOUT.title, blocks.unwrap_or_default())
 }
 
-/// The ratio of one cluster of Tandem over another server.
+/// The ratio of one cluster of the first product over another server.
 struct Worst<'a> {
     standing: Standing,
     target: &'a str,
@@ -48,9 +56,11 @@ struct Worst<'a> {
 }
 
 fn worst<'a>(results: &'a Results, group: &Group) -> Option<Worst<'a>> {
-    let own = results.targets.iter().filter(|target| target.nodes.iter().any(|node| node.kind == "tandem"));
-    let pairs =
-        own.flat_map(|it| figures::references(results, &it.target).into_iter().map(|other| (&*it.target, other)));
+    let first = results.targets.iter().find(|target| target.nacos_release().is_none())?;
+    let kinds = |target: &'a Target| BTreeSet::from_iter(target.nodes.iter().map(|node| node.kind.as_str()));
+    let of_product = results.targets.iter().filter(|target| kinds(target) == kinds(first));
+    let pairs = of_product
+        .flat_map(|it| figures::references(results, &it.target).into_iter().map(|other| (&*it.target, other)));
     let standing = |(target, reference)| {
         Some(Worst { standing: group.standing(results, "p50", target, reference)?, target, reference })
     };

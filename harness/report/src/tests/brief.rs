@@ -28,8 +28,8 @@ fn no_failure_and_no_warning_is_cut() {
     results.run.load.cpu_steal_share = 0.5;
     let lines = lines(&results);
     let count = |start: &str| lines.iter().filter(|it| it.starts_with(start)).count();
-    // Stolen time, cold JVMs, and the summary that the changed cases contradict.
-    assert_eq!((count("Not measured: part "), count("Warning: ")), (100, 3), "{lines:#?}");
+    // Stolen time, cold JVMs under load and in the latencies, and the summary that the changed cases contradict.
+    assert_eq!((count("Not measured: part "), count("Warning: ")), (100, 4), "{lines:#?}");
     assert!(lines.contains(&format!("Failed: sync-latency at t: {reason}")), "{lines:#?}");
     assert!(lines.iter().any(|it| it.starts_with("Failed: ") && it.contains("API cases at ")), "{lines:#?}");
     assert!(

@@ -72,7 +72,11 @@ fn warnings_are_told_in_both_languages() {
     results.run.load.cpu_steal_share = 0.5;
     results.run.load.cpu_busy_share_before = Some(0.9);
     let [english, chinese] = translations(&results);
-    assert_eq!((english.matches("Warning.").count(), chinese.matches("警告：").count()), (3, 3));
+    assert_eq!(
+        (english.matches("Warning.").count(), chinese.matches("警告：").count()),
+        (4, 4),
+        "one is about cold JVMs"
+    );
     assert!(english.contains("90 % of 2 cores in use") && chinese.contains("2 个核的使用率为 90 %"), "{chinese}");
     assert!(!html(&results).split("class=\"first-page\"").next().unwrap().contains("class=\"banner\""));
 }

@@ -27,7 +27,8 @@ const README: [(&str, &str); 3] =
     [("Sync latency", "同步延迟"), ("Push latency", "推送延迟"), ("Memory per node, idle", "单节点内存（空载）")];
 
 /// The other words of that table.
-const TRANSLATIONS: [(&str, &str); 2] = [("median", "中位数"), (", tuned", "，调短定时器后")];
+const TRANSLATIONS: [(&str, &str); 4] =
+    [("median", "中位数"), (", tuned", "，调短定时器后"), ("inconclusive", "无定论"), (" to ", " 至 ")];
 
 const DEPLOYMENT: Option<(&str, &str)> = Some((fleet::PHASE, "deployment"));
 
@@ -118,8 +119,9 @@ fn request_table(results: &Results, titles: &[&str]) -> String {
     let row = |title: &&str| {
         let title_of = |it: &figures::Group| Some(format!("{} by {}", it.variant.get(REQUEST)?, it.variant[INTERFACE]));
         let group = groups.iter().find(|it| title_of(it).as_deref() == Some(*title)).unwrap();
-        let ratio = group.standing(results, "p50", first, last).unwrap();
-        let ratio = format!("{:.2} ({:.2}–{:.2})", ratio.value, ratio.low, ratio.high);
+        let ratio = group.standing(results, "p50", first, last);
+        let ratio =
+            ratio.map_or(format::NONE.to_owned(), |it| format!("{:.2} ({:.2}–{:.2})", it.value, it.low, it.high));
         [(*title).to_owned()].into_iter().chain(targets.iter().map(|it| group.cell(it, "p50"))).chain([ratio]).collect()
     };
     let head = Vec::from_iter(targets.iter().cloned().chain([format!("{first} over {last}")]));
@@ -275,8 +277,8 @@ fn a_dirty_run_on_a_busy_machine_has_two_objections() {
     results.run.git_commit.push_str("-dirty");
     results.run.load.cpu_busy_share_before = Some(0.9);
     assert_eq!(objections(&results).len(), 2);
-    // The third reservation is about the cold JVMs of the quick profile.
-    assert_eq!(reservations(&results).len(), 3);
+    // Two further reservations are about cold JVMs: in the load of the quick profile, and in the latencies.
+    assert_eq!(reservations(&results).len(), 4);
 }
 
 #[test]

@@ -67,6 +67,7 @@ fn around(random: &mut StdRng, centre: f64, spread: f64, count: usize) -> Vec<f6
 fn ratio(experiment: &str, variant: &[(&str, &str)], stat: &str, over: (&str, &str), value: (f64, f64, f64)) -> Ratio {
     Ratio {
         is_range: false,
+        inconclusive: false,
         experiment: experiment.into(),
         variant: map(variant),
         stat: stat.into(),

@@ -11,7 +11,10 @@ pub const ABOUT: About = About {
     title: "Burst convergence",
     does: "converges after a burst of registrations in",
     shape: Shape::Bars,
-    method: "Many instances are registered at once, spread over the nodes. The value is the time from the last \
-        acknowledgement until every node shows all of them.",
+    method: "Many instances are registered at once, spread over the nodes and without a warm-up. The clock stops when \
+        every node shows all of them.",
     ..About::TIME
 };
+
+/// The beginning of the note with the size of a burst. Reports find the note by it.
+pub const SIZE: &str = "a burst has ";

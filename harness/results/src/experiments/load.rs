@@ -7,11 +7,23 @@ pub const ABOUT: About = About {
     stat: "p99",
     smaller: "faster",
     larger: "slower",
-    method: "Open loop: every request is due at a moment fixed before the run, and its latency counts from that moment, \
-        whether or not it could be sent then. A server that stalls is charged for everything that was due meanwhile. The \
-        generator's own lag is measured separately and stands in the first lines of this report.",
+    method: "Every target gets the same requests, over connections that are spread evenly over its nodes.",
     ..About::TIME
 };
+
+/// The method of rows that were measured at a fixed rate.
+pub const OPEN_LOOP_METHOD: &str = "Open loop, for the figures with a rate in their name: every request is due at a \
+    moment fixed before the run, and its latency counts from that moment, whether or not it could be sent then. A server \
+    that stalls is charged for everything that was due meanwhile. The load generator's own lag is measured separately, \
+    and a report states it below its table of figures.";
+
+/// The method of rows that were measured at full speed.
+pub const SATURATION_METHOD: &str = "Saturation, for throughput and CPU time: every connection sends its next request as \
+    soon as it has the response to the last one. The rate is sampled four times a second. The CPU time of all nodes \
+    together is divided by the number of responses.";
+
+/// The note of a row that had its own warm-up in every round. Reports find such rows by it.
+pub const WARMED_UP: &str = "every round had its own warm-up";
 
 /// Registrations under load.
 pub const REGISTER: About = About {

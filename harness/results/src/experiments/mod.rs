@@ -6,6 +6,7 @@ pub mod converge;
 pub mod fleet;
 pub mod foreign_cpu;
 pub mod latency;
+pub mod listeners;
 pub mod load;
 pub mod memory;
 pub mod notify;
@@ -60,7 +61,7 @@ impl About {
 }
 
 /// All experiments in the order of reports.
-pub const ALL: [About; 34] = [
+pub const ALL: [About; 36] = [
     latency::SYNC,
     latency::PUSH,
     latency::PUSH_GRPC,
@@ -74,6 +75,8 @@ pub const ALL: [About; 34] = [
     load::QUERY,
     notify::ABOUT,
     converge::ABOUT,
+    listeners::TOLD,
+    listeners::MEMORY,
     load::PUBLISH,
     load::READ,
     requests::ABOUT,

@@ -2,6 +2,8 @@
 //!
 //! Without a browser on the machine the test is skipped with a message; `TANDEM_REQUIRE_BROWSER=1` makes that a failure.
 
+mod bars;
+
 use std::path::Path;
 
 use serde_json::json;
