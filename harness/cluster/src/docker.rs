@@ -4,6 +4,7 @@
 //! with processes, and containers and processes can form one cluster. Each carries a label with the run that owns it,
 //! by which it is found again whatever happens to the harness.
 
+pub(crate) mod fallback;
 mod image;
 mod sweep;
 mod variables;
@@ -13,10 +14,12 @@ use std::path::Path;
 
 use anyhow::Context;
 use futures::future::BoxFuture;
+use rustix::process::{Resource, getrlimit};
 use tandem_docker::Request;
 
 use super::options::LaunchOptions;
 use super::process::GRACE;
+use super::procfs;
 use super::runtime::{Capability, Done, Runtime};
 use super::seat::{Seat, lines};
 use crate::guard::Guard;
@@ -38,10 +41,14 @@ const HOME: &str = "/home/nacos";
 /// The member list, below [`HOME`].
 const MEMBERS_FILE: &str = "conf/cluster.conf";
 
+/// The highest limit of open files. Some engines allow a billion by default, and Java 8 allocates memory for each.
+const OPEN_FILES_MAX: u32 = 1 << 20;
+
 /// The container of one node.
 #[derive(Debug)]
 pub(crate) struct Container {
     handle: tandem_docker::Container,
+    /// Its first process, which may be a shell that starts the server.
     pid: Option<u32>,
     /// Whether the harness stopped it.
     is_ended: bool,
@@ -135,6 +142,10 @@ impl Runtime for Container {
     fn pid(&self) -> Option<u32> {
         self.pid
     }
+
+    fn server_pid(&self) -> Option<u32> {
+        self.pid.map(procfs::largest_of_tree)
+    }
 }
 
 /// The images write `cluster.conf` from `NACOS_SERVERS` at every start. A list that changes while the node runs, and
@@ -157,7 +168,13 @@ fn request(
         files.push((format!("{HOME}/{MEMBERS_FILE}"), lines(members).into_bytes()));
     }
     let labels = vec![(LABEL, run.to_owned()), (PLACE_LABEL, sweep::place())];
-    Ok(Request { image: image.to_owned(), labels, variables, files })
+    Ok(Request { image: image.to_owned(), labels, variables, files, open_files: open_files() })
+}
+
+/// The limit of open files in a container. Up to [`OPEN_FILES_MAX`], it is the limit that a node has as a process.
+fn open_files() -> u32 {
+    let own = getrlimit(Resource::Nofile).maximum.and_then(|limit| u32::try_from(limit).ok());
+    own.map_or(OPEN_FILES_MAX, |limit| limit.min(OPEN_FILES_MAX))
 }
 
 /// The files of this machine that the TLS settings of a node name, by path. Any other file must be in the image.

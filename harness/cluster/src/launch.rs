@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use anyhow::{Context, anyhow, bail, ensure};
 
+use super::docker::fallback::{self, ImageCannotRun};
 use super::docker::{self, Container, Contents};
 use super::former::Source;
 use super::java;
@@ -47,8 +48,19 @@ pub(super) enum Launcher {
 }
 
 /// Starts a cluster and waits until every node is usable. After a failure nothing remains, except for the logs if
-/// [`LaunchOptions::keep_logs`] names a folder.
+/// [`LaunchOptions::keep_logs`] names a folder. If the official image cannot run, real Nacos comes from Maven, unless
+/// [`LaunchOptions::reference`] demands the image.
 pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<Cluster> {
+    loop {
+        match Box::pin(launch_once(spec, options)).await {
+            // This ends, because no launch takes an image that has failed.
+            Err(error) if error.is::<ImageCannotRun>() => {}
+            launched => return launched,
+        }
+    }
+}
+
+async fn launch_once(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<Cluster> {
     let has_setup = options.setup.is_some() || spec.has_database;
     if let Some(urls) = spec.urls() {
         ensure!(!has_setup, "{spec} runs already, so it cannot be set up");
@@ -66,6 +78,10 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
     }
     if is_nacos_2 || has_setup && options.with_mariadb {
         // The tables come from the jars, and only a process takes the time zone.
+        ensure!(
+            options.reference != ReferenceChoice::Docker || !has_nacos(spec),
+            "--reference docker cannot start {spec}, because its database needs the Maven artifacts or --nacos-home"
+        );
         options.reference = ReferenceChoice::Maven;
     }
     let options = &options;
@@ -91,15 +107,45 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
     }
     let options = &options;
     let started = start(&mut cluster, spec, &launchers, options).await;
+    let images = optional_images(spec, &launchers, options);
     if let Err(error) = started {
         if let Some(dest) = options.keep_logs.as_ref().filter(|_| !cluster.nodes.is_empty()) {
             let dest = if dest.join("node0").exists() { cluster.logs_below(dest) } else { dest.clone() };
             cluster.keep_logs(&dest).await.context("the logs of the failed launch cannot be kept")?;
             options.progress.line(&format!("{spec} did not start; its logs are in {}", dest.display()));
         }
-        return Err(error);
+        let mut falls_back = false;
+        for image in images {
+            falls_back |= fallback::record_failure(image, &error, options.progress.as_ref());
+        }
+        if !falls_back {
+            return Err(error);
+        }
+        cluster.shutdown().await?;
+        bail!(ImageCannotRun);
     }
+    images.into_iter().for_each(fallback::record_success);
     Ok(cluster)
+}
+
+fn has_nacos(spec: &TargetSpec) -> bool {
+    spec.node_kinds().any(|kind| matches!(kind, Kind::Nacos(_)))
+}
+
+/// The official images that the harness has chosen for `nacos` nodes, and that Maven can replace.
+fn optional_images<'a>(
+    spec: &TargetSpec,
+    launchers: &'a [Arc<Launcher>],
+    options: &LaunchOptions,
+) -> BTreeSet<&'a str> {
+    if options.reference != ReferenceChoice::Auto || options.kubernetes.is_some() {
+        return BTreeSet::new();
+    }
+    let image_of = |(kind, launcher): (&Kind, &'a Arc<Launcher>)| match (kind, launcher.as_ref()) {
+        (Kind::Nacos(_), Launcher::Image { image, .. }) => Some(image.as_str()),
+        _ => None,
+    };
+    spec.node_kinds().zip(launchers).filter_map(image_of).collect()
 }
 
 /// Builds and downloads the servers of a target, so that a later launch begins at once. The launch reports what is
@@ -127,6 +173,10 @@ pub(super) async fn find_launchers(
     if options.record {
         bail!("what members say to each other is recorded on the loopback, not in a network of their own");
     }
+    ensure!(
+        options.reference != ReferenceChoice::Docker || !has_nacos(spec),
+        "--reference docker cannot give the nodes of {spec} a network of their own; `tandem fault --loopback` needs none"
+    );
     let options = LaunchOptions { reference: ReferenceChoice::Maven, ..options.clone() };
     let (spec, guard) = (spec.clone(), guard.clone());
     side.outside(async move { find_launchers_here(&spec, &options, &guard).await }).await
@@ -219,16 +269,27 @@ pub async fn missing_tools(kinds: &[&Kind], options: &LaunchOptions) -> Option<S
 
 /// Finds real Nacos: first in the given distribution, then as the official image, then as Maven artifacts.
 async fn find_nacos(version: Option<String>, options: &LaunchOptions, guard: &Arc<Guard>) -> anyhow::Result<Launcher> {
-    if options.nacos_home.is_none() && options.reference != ReferenceChoice::Maven {
-        let tag = version.clone().unwrap_or_else(|| FIRST_VERSION.to_owned());
-        match find_image(format!("nacos/nacos-server:{}", docker::official_tag(&tag))).await {
+    let image = format!("nacos/nacos-server:{}", docker::official_tag(version.as_deref().unwrap_or(FIRST_VERSION)));
+    if options.nacos_home.is_none() && options.reference == ReferenceChoice::Docker {
+        return find_image(image).await;
+    }
+    let may_use_image = options.nacos_home.is_none() && options.reference == ReferenceChoice::Auto;
+    // A machine without an engine is usual, and worth no message.
+    if may_use_image && fallback::failure_of(&image).is_none() && docker::Engine::connect().await.is_ok() {
+        match find_image(image.clone()).await {
             Ok(launcher) => return Ok(launcher),
-            Err(error) if options.reference == ReferenceChoice::Docker => return Err(error),
-            Err(_) => {}
+            Err(error) if fallback::record_failure(&image, &error, options.progress.as_ref()) => {}
+            Err(error) => return Err(error),
         }
     }
     let (options, guard) = (options.clone(), guard.clone());
-    blocking(move || Nacos::find(version.as_deref(), &options, &guard)).await.map(Launcher::Nacos)
+    let found = blocking(move || Nacos::find(version.as_deref(), &options, &guard)).await.map(Launcher::Nacos);
+    match fallback::failure_of(&image) {
+        Some(reason) => {
+            found.with_context(|| format!("the image {image} cannot run ({reason}), and the fallback to Maven failed"))
+        }
+        None => found,
+    }
 }
 
 /// Finds an image, and pulls it if necessary. Containers that earlier runs left behind are removed first.

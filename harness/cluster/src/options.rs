@@ -50,7 +50,7 @@ pub enum Mode {
 /// The source of real Nacos for `nacos` nodes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum ReferenceChoice {
-    /// `--nacos-home` when given, else Docker when an engine answers, else Maven.
+    /// `--nacos-home` when given, else the official image if an engine can run it, else Maven.
     #[default]
     Auto,
     /// The official image only.

@@ -85,6 +85,21 @@ fn status_bytes(pid: u32, kibibytes: fn(Status) -> Option<u64>) -> Option<u64> {
     Some(kibibytes(process(pid)?.status().ok()?)? * 1024)
 }
 
+/// The process with the most resident memory among `root` and its descendants. That is the server, where `root` is a
+/// shell or an init process that has started it.
+pub(crate) fn largest_of_tree(root: u32) -> u32 {
+    let all: Vec<Stat> =
+        procfs::process::all_processes().into_iter().flatten().flatten().flat_map(|it| it.stat()).collect();
+    let mut tree: Vec<&Stat> = all.iter().filter(|stat| u32::try_from(stat.pid) == Ok(root)).collect();
+    let mut next = 0;
+    while let Some(parent) = tree.get(next).map(|stat| stat.pid) {
+        tree.extend(all.iter().filter(|stat| stat.ppid == parent && u32::try_from(stat.pid) != Ok(root)));
+        next += 1;
+    }
+    let largest = tree.into_iter().max_by_key(|stat| stat.rss);
+    largest.and_then(|stat| u32::try_from(stat.pid).ok()).unwrap_or(root)
+}
+
 /// All running processes whose environment marks them as part of a run.
 pub(crate) fn processes_of_run(run: &str) -> Vec<u32> {
     let is_marked = |it: &Process| {

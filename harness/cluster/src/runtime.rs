@@ -84,8 +84,13 @@ pub(crate) trait Runtime: fmt::Debug + Send + Sync {
         ready(Ok(())).boxed()
     }
 
-    /// Process id of the server, if it runs on this machine.
+    /// Id of the node's first process, if it runs on this machine.
     fn pid(&self) -> Option<u32>;
+
+    /// Id of the process whose CPU time and memory are those of the server.
+    fn server_pid(&self) -> Option<u32> {
+        self.pid()
+    }
 
     /// The present life; `None` while the node is stopped.
     fn identity(&self) -> Option<Identity> {
@@ -104,7 +109,7 @@ pub(crate) trait Runtime: fmt::Debug + Send + Sync {
 
     /// CPU time of the present life in seconds; `None` if no server runs.
     fn cpu_seconds(&self) -> BoxFuture<'_, Option<f64>> {
-        ready(self.pid().and_then(procfs::cpu_seconds)).boxed()
+        ready(self.server_pid().and_then(procfs::cpu_seconds)).boxed()
     }
 
     /// The child process, for upgrades, thread dumps and destructors.

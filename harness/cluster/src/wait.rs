@@ -50,6 +50,12 @@ fn describe(missing: &[(String, String)]) -> String {
     missing.iter().map(|(address, why)| format!("{address}: {why}")).collect::<Vec<_>>().join("; ")
 }
 
+/// The pause between two checks, which is the resolution of a start-up time. It is short at first, for servers that start
+/// within milliseconds. Later, frequent requests would slow down the start of a JVM.
+fn poll_interval(waited: Duration) -> Duration {
+    Duration::from_millis(if waited < Duration::from_secs(3) { 20 } else { 100 })
+}
+
 impl Cluster {
     /// Waits for the first start of the nodes at these addresses. A real node that hangs is started once more, unless another
     /// kind of node exists that could be the cause. Returns the time that the first attempt has then cost.
@@ -97,7 +103,6 @@ impl Cluster {
         let begun = Instant::now();
         let (mut hung, mut retries) = (HangWatch::default(), 0);
         let mut patience = limit;
-        let interval = self.poll_interval();
         let is_whole = *group == self.members;
         let what = if is_whole { self.target.clone() } else { format!("a part of {}", self.target) };
         loop {
@@ -117,7 +122,11 @@ impl Cluster {
             {
                 missing.push((node.address.clone(), error));
             }
-            let Some((first, why)) = missing.first() else { return Ok(begun.elapsed()) };
+            let Some((first, why)) = missing.first() else {
+                let waited = begun.elapsed();
+                self.find_server_processes();
+                return Ok(waited);
+            };
             let up = nodes.len().saturating_sub(missing.len());
             progress.status(&format!("{what}: {up} of {} nodes usable ({first}: {why})", nodes.len()));
             if let Some((i, how, output)) = self.ended().await {
@@ -138,7 +147,7 @@ impl Cluster {
                 let all: Vec<usize> = (0..self.nodes.len()).collect();
                 self.start_hung_again(&all, &mut hung, progress).await?;
             }
-            tokio::time::sleep(interval).await;
+            tokio::time::sleep(poll_interval(begun.elapsed())).await;
         }
     }
 
@@ -223,17 +232,17 @@ impl Cluster {
                 if begun.elapsed() > limit {
                     bail!("the console at {console} does not listen after {} s: {error}", limit.as_secs());
                 }
-                tokio::time::sleep(self.poll_interval()).await;
+                tokio::time::sleep(poll_interval(begun.elapsed())).await;
             }
         }
         Ok(())
     }
 
-    /// Pause between two checks. It is short for servers that start within milliseconds. Frequent requests would slow
-    /// down the start of a JVM.
-    fn poll_interval(&self) -> Duration {
-        let all_tandem = self.nodes.iter().all(|node| node.kind == NodeKind::Tandem);
-        Duration::from_millis(if all_tandem { 20 } else { 100 })
+    /// Takes the process id of each server. The entry script of a container starts the server some time after its own start.
+    fn find_server_processes(&mut self) {
+        for (node, runtime) in self.nodes.iter_mut().zip(&self.runtimes) {
+            node.pid = runtime.server_pid().or(node.pid);
+        }
     }
 
     /// Whether the config group of official nodes can have a leader. Only official nodes take part in it, but it needs

@@ -24,7 +24,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(120);
 const MOST_BYTES: usize = 256 << 20;
 
 /// Settings of a container. It shares the network of the engine's machine.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct Request {
     /// Name of an image that is here.
     pub image: String,
@@ -34,12 +34,16 @@ pub struct Request {
     pub variables: Vec<(&'static str, String)>,
     /// Files by absolute path, there before the container starts.
     pub files: Vec<(String, Vec<u8>)>,
+    /// The soft and the hard limit of open files.
+    pub open_files: u32,
 }
 
 impl Request {
     fn build(self) -> ContainerRequest<GenericImage> {
         let (name, tag) = split_tag(&self.image);
         let request = GenericImage::new(name, tag).with_network("host");
+        let open_files = i64::from(self.open_files);
+        let request = request.with_ulimit("nofile", open_files, Some(open_files));
         let request = self.labels.into_iter().fold(request, |request, (name, value)| request.with_label(name, value));
         let request = self.files.into_iter().fold(request, |request, (path, text)| request.with_copy_to(path, text));
         self.variables.into_iter().fold(request, |request, (name, value)| request.with_env_var(name, value))
