@@ -21,7 +21,7 @@ use indexmap::IndexMap;
 use rand::seq::SliceRandom as _;
 use tandem_client::{Api, Instance, NacosClient};
 use tandem_results::experiments::About;
-use tandem_results::experiments::burst::{ABOUT, NAME};
+use tandem_results::experiments::burst::{ABOUT, NAME, SIZE};
 use tandem_results::stats::Round;
 use tokio::time::Instant;
 
@@ -102,6 +102,8 @@ async fn measure(session: &Session<'_>, burst: Burst, instances: &[Instance]) ->
     if sent.failed > 0 {
         keep_first(&mut notes, format!("{} registrations failed: {}", sent.failed, sent.first_error()));
     }
+    let Burst { instances, services, connections } = burst;
+    notes.push(format!("{SIZE}{instances} registrations in {services} services, over {connections} connections"));
     let (mut after_ack, mut after_start) = (Round::new(), Round::new());
     match latest {
         Some(at) => {

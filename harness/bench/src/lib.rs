@@ -133,8 +133,6 @@ pub struct Session<'a> {
     pub clients: &'a [Arc<NacosClient>],
     /// Number of the round, counted from 0.
     pub round: usize,
-    /// Whether an earlier round has had these nodes under load, so that they need no warm-up.
-    pub is_warm: bool,
     /// Unique in the run for every target and round. Every service name starts with it.
     pub tag: String,
     /// The instances for load, where load is planned and they could be registered.

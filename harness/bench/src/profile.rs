@@ -16,7 +16,7 @@ use crate::load::{Calls, Load, LoadPlan};
 /// Connections over all nodes for load; enough to saturate any target on two cores.
 pub const LOAD_CONNECTIONS: usize = 64;
 
-/// How long a target that has just started is warmed up before each kind of load, at most.
+/// The longest warm-up before each kind of load.
 pub const WARM_UP: Duration = seconds(60);
 
 /// Registrations per second of the open loop. A real three-node cluster spends some 3 ms of processor time on one.

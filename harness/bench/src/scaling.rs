@@ -9,8 +9,8 @@
 //! | 3 | 1, 10, 100, … | 1 |
 //!
 //! The point of the first round serves to compare clusters with different numbers of nodes. At each point, registrations,
-//! heartbeats and list queries are sent one after the other, each as in [`load`]: first at a low rate for the latency,
-//! then as fast as possible for the processor time per call. A curve ends early when its time is used up.
+//! heartbeats and list queries are sent one after the other, each as in [`load`]: after a warm-up at a low rate for the
+//! latency, then as fast as possible for the processor time per call. A curve ends early when its time is used up.
 
 use std::time::Duration;
 
@@ -77,7 +77,7 @@ impl Experiment for Scaling {
     fn length(&self, _has_timers: bool) -> Duration {
         let sizes = 4;
         let kinds = 3;
-        (self.load.open_loop + self.load.saturation + Duration::from_secs(2)) * sizes * kinds
+        (self.load.open_loop + self.load.saturation + self.load.warm_up / 2) * sizes * kinds
     }
 
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
@@ -174,8 +174,6 @@ async fn point(session: &Session<'_>, plan: LoadPlan, size: Size, placed: &[Inst
         // A deadline in the middle of a point would shorten the load, and its figures could not be compared.
         let deadline = session.deadline.max(Instant::now() + plan.open_loop + plan.saturation * 2);
         let session = &Session { deadline, tag: session.tag.clone(), ..*session };
-        let plan =
-            LoadPlan { warm_up: if placed.len() <= FEW_SERVICES { plan.warm_up } else { Duration::ZERO }, ..plan };
         rows.extend(load::run(session, name, plan, calls.into()).await?.into_iter().filter(is_wanted));
     }
     let bytes: Vec<u64> = session.cluster.rss_bytes().into_iter().filter(|it| *it > 0).collect();

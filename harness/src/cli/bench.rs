@@ -22,7 +22,7 @@ pub(super) enum Bench {
     Config(config::ConfigArgs),
     /// What are latency, highest rate and CPU time of each kind of request?
     Load(load::LoadArgs),
-    /// At which request does Tandem take the most CPU time beside other servers?
+    /// How much CPU time does each of about 90 requests take at each server?
     Requests(requests::RequestsArgs),
     /// What does it cost when thousands of applications start, see a deployment, and lose a node?
     Fleet(fleet::FleetArgs),

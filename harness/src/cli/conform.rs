@@ -96,11 +96,14 @@ async fn reference_version(asked: Option<&str>, targets: &[TargetSpec], options:
 /// The kind of server of each target.
 ///
 /// # Errors
-/// For a cluster that the harness would have to start.
+/// For a cluster that the harness would have to start, and for a target with a suffix.
 pub fn subjects(targets: &[TargetSpec]) -> Result<Vec<Kind>> {
     targets
         .iter()
         .map(|target| match target.groups.as_slice() {
+            _ if target.has_logins || target.has_database || target.is_tuned || target.protocol.is_some() => {
+                bail!("the cases choose their own protocols and settings, so leave out the suffix of `{target}`")
+            }
             [group] if group.count == 1 => Ok(group.kind.clone()),
             _ => bail!("the recorded cases are for one kind of server, such as `tandem`, not `{target}`; --topology cluster starts three"),
         })

@@ -1,6 +1,8 @@
 //! Flags that run the targets on Kubernetes.
 
+use anyhow::ensure;
 use clap::Args;
+use tandem_targets::TargetSpec;
 use tandem_targets::kubernetes::{BUSYBOX_IMAGE, Kubernetes, NACOS_IMAGE};
 use tandem_targets::spec::Kind;
 
@@ -36,6 +38,17 @@ impl KubernetesArgs {
             workers: None,
         })
     }
+}
+
+/// Checks that something runs in the context that was named.
+///
+/// # Errors
+/// When all targets run already, and no workers send the load.
+pub(super) fn check_context(kubernetes: Option<&Kubernetes>, targets: &[TargetSpec]) -> anyhow::Result<()> {
+    let Some(kubernetes) = kubernetes else { return Ok(()) };
+    let starts_pods = kubernetes.workers.is_some() || targets.iter().any(|target| target.urls().is_none());
+    ensure!(starts_pods, "--kube-context starts targets or --workers as pods, and this run starts neither");
+    Ok(())
 }
 
 fn context(text: &str) -> Result<String, String> {

@@ -5,10 +5,12 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::ensure;
 use clap::{Args, ValueEnum};
 use tandem_targets::access::{AUTHENTICATION_PROPERTY, AccessOptions};
 use tandem_targets::options::READY_TIMEOUT;
-use tandem_targets::{LaunchOptions, Mode, ReferenceChoice};
+use tandem_targets::spec::Kind;
+use tandem_targets::{LaunchOptions, Mode, ReferenceChoice, TargetSpec};
 
 use super::time::duration;
 
@@ -20,6 +22,9 @@ pub(super) const SETUP_HELP: &str = "Give each cluster a database, with some of 
 /// The heading of these flags in the help.
 pub(super) const HEADING: &str = "Servers that the harness starts";
 
+/// The beginning of the names of r-nacos' settings. It reads no other property.
+const RNACOS_PREFIX: &str = "RNACOS_";
+
 /// Flags of every subcommand that launches targets. The hidden ones serve the project's checks.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = HEADING)]
@@ -27,7 +32,7 @@ pub struct LaunchArgs {
     /// Line for every node's application.properties; may be repeated
     #[arg(long = "property", value_name = "KEY=VALUE", value_parser = parse_property, hide_short_help = true)]
     properties: Vec<(String, String)>,
-    /// Java heap of each node in MiB [default: 512]
+    /// Java heap of each Nacos node in MiB [default: 512]
     #[arg(long, value_name = "MIB", hide_short_help = true)]
     heap: Option<u32>,
     /// Unpacked official distribution to start `nacos` nodes from
@@ -36,8 +41,8 @@ pub struct LaunchArgs {
     /// Longest wait until a cluster is usable [default: 3m]
     #[arg(long, value_name = "TIME", value_parser = duration, hide_short_help = true)]
     ready_timeout: Option<Duration>,
-    /// Where real Nacos comes from when no distribution is given
-    #[arg(long, value_enum, default_value_t = Reference::Auto, hide = true)]
+    /// Where real Nacos comes from
+    #[arg(long, value_enum, default_value_t = Reference::Auto, conflicts_with = "nacos_home", hide_short_help = true)]
     reference: Reference,
     /// Mode of a target of one node
     #[arg(long, value_enum, default_value_t = SingleMode::Standalone, hide = true)]
@@ -53,7 +58,7 @@ pub struct LaunchArgs {
 /// Where real Nacos comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Reference {
-    /// Docker when an engine answers, else Maven
+    /// The official image if a Docker engine can run it, else the Maven artifacts
     Auto,
     /// The official image
     Docker,
@@ -71,6 +76,40 @@ enum SingleMode {
 }
 
 impl LaunchArgs {
+    /// Checks that each flag applies to a server that the command starts, and prints which targets a property leaves out.
+    /// `adds_nacos` says that the command may start real Nacos besides its targets.
+    ///
+    /// # Errors
+    /// For a flag that would have no effect.
+    pub(super) fn check(&self, targets: &[TargetSpec], adds_nacos: bool) -> anyhow::Result<()> {
+        let has_kind = |is_meant: fn(&Kind) -> bool| targets.iter().flat_map(TargetSpec::node_kinds).any(is_meant);
+        let starts_nacos = adds_nacos || has_kind(|kind| matches!(kind, Kind::Nacos(_)));
+        let starts_jvm = starts_nacos || has_kind(|kind| matches!(kind, Kind::Docker(_)));
+        let starts_any = adds_nacos || has_kind(|kind| !matches!(kind, Kind::Url(_)));
+        for (flag, is_given, applies, servers) in [
+            ("--heap", self.heap.is_some(), starts_jvm, "Nacos nodes"),
+            ("--nacos-home", self.nacos_home.is_some(), starts_nacos, "Nacos nodes"),
+            ("--reference", self.reference != Reference::Auto, starts_nacos, "Nacos nodes"),
+            ("--mode", self.mode != SingleMode::Standalone, starts_any, "servers"),
+        ] {
+            ensure!(!is_given || applies, "{flag} is for {servers} that the harness starts, and this run starts none");
+        }
+        for (key, _) in &self.properties {
+            let is_of_rnacos = key.starts_with(RNACOS_PREFIX);
+            let reads_it = |target: &&TargetSpec| target.urls().is_none() && target.has_rnacos() == is_of_rnacos;
+            let others: Vec<String> = targets.iter().filter(|it| !reads_it(it)).map(TargetSpec::shown).collect();
+            ensure!(
+                others.len() < targets.len() || adds_nacos && !is_of_rnacos,
+                "--property {key} applies to no target: a running cluster keeps its settings, and the settings of \
+                 r-nacos, and only those, begin with {RNACOS_PREFIX}"
+            );
+            if !others.is_empty() {
+                eprintln!("--property {key} does not apply to {}", others.join(", "));
+            }
+        }
+        Ok(())
+    }
+
     /// Like [`Self::options`], for clients that log in where `--auth` or a property turns authentication on.
     pub(super) fn options_with(&self, auth: bool, access: AccessOptions) -> LaunchOptions {
         let mut options = LaunchOptions { access, ..self.options() };
@@ -102,6 +141,26 @@ impl LaunchArgs {
             ..LaunchOptions::default()
         }
     }
+}
+
+/// Checks that `--auth` and `--setup` apply to the targets, and prints which targets `--auth` leaves out.
+///
+/// # Errors
+/// When `--auth` applies to no target, or `--setup` not to all.
+pub(super) fn check_auth_and_setup(targets: &[TargetSpec], auth: bool, has_setup: bool) -> anyhow::Result<()> {
+    let running: Vec<String> = targets.iter().filter(|it| it.urls().is_some()).map(TargetSpec::shown).collect();
+    if auth && !running.is_empty() {
+        ensure!(
+            running.len() < targets.len(),
+            "--auth is for servers that the harness starts; --user is for a running cluster"
+        );
+        eprintln!("--auth does not apply to {}", running.join(", "));
+    }
+    for target in targets.iter().filter(|_| has_setup) {
+        ensure!(target.urls().is_none(), "--setup cannot give {} a database, because it runs already", target.shown());
+        ensure!(!target.has_rnacos(), "--setup cannot give {} a database, because r-nacos uses none", target.shown());
+    }
+    Ok(())
 }
 
 fn parse_property(text: &str) -> Result<(String, String), String> {

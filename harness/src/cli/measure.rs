@@ -19,8 +19,8 @@ use tandem_targets::{KEEP, LaunchOptions, TargetSpec, check_versions, nacos2, re
 
 use super::LaunchArgs;
 use super::access_args::{AccessArgs, ProtocolName};
-use super::kubernetes_args::KubernetesArgs;
-use super::launch_args::{HEADING, SETUP_HELP};
+use super::kubernetes_args::{KubernetesArgs, check_context};
+use super::launch_args::{HEADING, SETUP_HELP, check_auth_and_setup};
 use crate::compare::expect::{Expectations, Judged};
 use crate::compare::{self, Parts, Plan};
 use crate::doctor::is_reference_required;
@@ -89,12 +89,15 @@ impl RunArgs {
         self.access.spare_users(targets).await
     }
 
-    fn options_for(&self, targets: &[TargetSpec]) -> Result<LaunchOptions> {
+    fn options_for(&self, targets: &[TargetSpec], profile: &Profile) -> Result<LaunchOptions> {
+        // The API cases have a reference of their own, and a fault scenario may replace a node with real Nacos.
         let starts_some = targets.iter().any(|target| target.urls().is_none());
-        ensure!(
-            !self.auth || starts_some,
-            "--auth is for servers that the harness starts; --user is for a running cluster"
-        );
+        let is_of_scenarios = profile.experiments.is_empty();
+        self.launch.check(targets, starts_some && (profile.has_conformance || is_of_scenarios))?;
+        check_auth_and_setup(targets, self.auth, self.setup.is_some())?;
+        if is_of_scenarios {
+            check_context(self.kubernetes.options().as_ref(), targets)?;
+        }
         let mut options = self.launch.options_with(self.auth, self.access.options(targets)?);
         options.kubernetes = self.kubernetes.options();
         if let Some(setup) = &self.setup {
@@ -153,7 +156,7 @@ impl Measuring {
             [] => Vec::new(),
             names => Scenario::named(&Scenario::all(&compat.join("cases/faults"))?, names)?,
         };
-        let mut options = args.options_for(&targets)?;
+        let mut options = args.options_for(&targets, &profile)?;
         let beginning = Beginning {
             name: &profile.name,
             seed: args.seed,
@@ -196,6 +199,7 @@ impl Measuring {
 
     /// Runs the plan, and prints the results. `has_passed` is the command's own verdict on them.
     pub(super) async fn measure(&mut self, has_passed: impl FnOnce(&Results) -> bool) -> Result<ExitCode> {
+        check_context(self.parts.options.kubernetes.as_ref(), &self.plan.targets)?;
         let outcome = compare::run(&self.plan, &self.parts, &mut self.run).await;
         let results = self.run.report_so_far()?;
         outcome?;
@@ -243,7 +247,11 @@ fn sentence(judged: &Judged) -> String {
         None => "UNKNOWN",
     };
     let absent = if judged.missing.is_empty() { "not in this run" } else { &judged.missing };
-    let value = judged.value.map_or_else(|| absent.to_owned(), |value| format!("{value:.4}"));
+    let value = match (judged.value, judged.inconclusive) {
+        (Some(_), Some(range)) => format!("inconclusive, {:.4} to {:.4}", range.low, range.high),
+        (Some(value), None) => format!("{value:.4}"),
+        (None, _) => absent.to_owned(),
+    };
     let cases: String = judged.unexplained.iter().map(|case| format!("\n  {case}")).collect();
     format!("{verdict}: {} ({value}; {}){cases}", judged.what, judged.bound)
 }

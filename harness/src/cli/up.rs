@@ -10,8 +10,8 @@ use tandem_targets::network;
 use tandem_targets::setup::Setup;
 use tandem_targets::{Cluster, LaunchOptions, Network, TargetSpec, launch};
 
-use super::kubernetes_args::KubernetesArgs;
-use super::launch_args::{HEADING, SETUP_HELP};
+use super::kubernetes_args::{KubernetesArgs, check_context};
+use super::launch_args::{HEADING, SETUP_HELP, check_auth_and_setup};
 use super::{LaunchArgs, live};
 use crate::run::stop;
 
@@ -43,6 +43,10 @@ pub(super) struct Up {
 
 /// Runs the command in the network of this machine, or in a new network namespace.
 pub(super) async fn run(args: Up) -> anyhow::Result<ExitCode> {
+    let targets = std::slice::from_ref(&args.target);
+    args.launch.check(targets, false)?;
+    check_auth_and_setup(targets, args.auth, args.setup.is_some())?;
+    check_context(args.kubernetes.options().as_ref(), targets)?;
     if !args.own_network {
         return keep(args, Network::Loopback).await;
     }

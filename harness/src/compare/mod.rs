@@ -67,6 +67,11 @@ impl Plan {
         order(round, self.targets.len()).filter_map(|position| self.targets.get(position))
     }
 
+    /// Whether the run ends with the API cases. They go only to servers that the harness starts.
+    fn sends_cases(&self) -> bool {
+        self.profile.has_conformance && self.targets.iter().any(|target| target.urls().is_none())
+    }
+
     /// The plan of the scenarios that get clusters of their own, after all rounds.
     fn of_scenarios(&self) -> Option<Self> {
         let targets: Vec<TargetSpec> = self.targets.iter().filter(|target| takes_faults(target)).cloned().collect();
@@ -86,7 +91,7 @@ fn takes_faults(target: &TargetSpec) -> bool {
 /// When no target could be started, when one could not and all are required, when a server forbids a request, or when
 /// the results cannot be written.
 pub async fn run(plan: &Plan, parts: &Parts, run: &mut Run) -> Result<()> {
-    let reference = plan.profile.has_conformance.then_some(plan.version);
+    let reference = plan.sends_cases().then_some(plan.version);
     parts.prepare(&plan.targets, reference, steps::of_comparison(plan), run).await;
     // A 403 also stops the stages.
     let stop = run.stop.child_token();
@@ -100,6 +105,9 @@ pub async fn run(plan: &Plan, parts: &Parts, run: &mut Run) -> Result<()> {
     outcome?;
     for target in plan.targets.iter().filter(|target| target.urls().is_some() && !plan.scenarios.is_empty()) {
         run.record.skip(&format!("fault scenarios at {target}"), "they would disturb a running cluster");
+    }
+    for target in plan.targets.iter().filter(|target| target.urls().is_some() && plan.profile.has_conformance) {
+        run.record.skip(&format!("API cases at {target}"), "tandem conform sends them to a running server");
     }
     if let Some(plan) = plan.of_scenarios() {
         scenarios::play(&plan, parts, run, |_| {}).await?;
@@ -226,7 +234,7 @@ impl Runner<'_> {
     }
 
     async fn conformance(&mut self) -> Result<()> {
-        if !self.plan.profile.has_conformance || self.stop.is_cancelled() {
+        if !self.plan.sends_cases() || self.stop.is_cancelled() {
             return Ok(());
         }
         if self.parts.options.kubernetes.is_some() {
@@ -318,7 +326,6 @@ impl Runner<'_> {
             cluster: &running.cluster,
             clients: &running.clients,
             round,
-            is_warm: round > 0 && !self.plan.profile.starts_each_round,
             tag: format!("t{}-{tag}", self.run.record.stamp()),
             fixture: running.fixture.as_ref(),
             resident: running.resident,

@@ -38,7 +38,7 @@ pub(super) fn of_comparison(plan: &Plan) -> Vec<Step> {
             }
         }
     }
-    steps.extend(plan.profile.has_conformance.then(|| conformance(plan.version)));
+    steps.extend(plan.sends_cases().then(|| conformance(plan.version)));
     steps.extend(plan.of_scenarios().iter().flat_map(of_scenarios));
     steps
 }

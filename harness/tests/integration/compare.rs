@@ -3,6 +3,7 @@
 use std::process::Output;
 
 use tandem::results::Results;
+use tandem::results::experiments::load::WARMED_UP;
 use tandem_targets::launch;
 use tokio::process::Command;
 
@@ -72,12 +73,13 @@ async fn a_scenario_without_faults_leaves_nothing_at_a_running_node() {
 
 #[test]
 fn the_wide_benchmark_finds_the_entries_of_every_page_in_every_interface() {
-    let command =
-        "requests tandem/logins --kind names,search --services 1000 --duration 250ms --connections 2 --rounds 1";
+    let command = "requests tandem/logins --kind names,search --services 1000 --duration 250ms --connections 2 --rounds 1 \
+         --warm-up 250ms --strict";
     let (out, _, results) = crate::bench(&Vec::from_iter(command.split(' ')));
     let rows = Vec::from_iter(results.measurements.iter().filter(|row| row.experiment == "requests"));
     assert_eq!(rows.len(), 2 * 12);
     assert!(rows.iter().all(|row| row.errors == 0 && row.samples == 1 && row.unit == "µs"));
+    assert!(rows.iter().all(|row| row.notes.iter().any(|note| note == WARMED_UP)));
     assert!(results.targets[0].authenticated);
     let page = std::fs::read_to_string(out.path().join("report.html")).unwrap();
     assert!(page.contains("a new search for services among 1000"));

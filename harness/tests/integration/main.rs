@@ -9,7 +9,9 @@ mod common;
 mod compare;
 mod conform;
 mod containers;
+mod engine;
 mod fault;
+mod flags;
 mod fleet;
 mod generated;
 mod give_back;
@@ -21,4 +23,5 @@ mod tandem_cluster;
 mod verify;
 #[path = "../common/verifying.rs"]
 mod verifying;
+mod warm_up;
 mod workers;

@@ -1,99 +1,128 @@
-//! Listeners that wait at one node: the memory that they take, and how soon a change reaches those that it concerns.
+//! `config-listeners`: the memory that many waiting listeners take, and how soon a change reaches those that it concerns.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use futures::future::join_all;
-use tandem_client::api::GROUP;
-use tandem_targets::Cluster;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use anyhow::{Context as _, Result, ensure};
+use futures::future::{LocalBoxFuture, try_join_all};
+use tandem_client::simulated::Listener;
+use tandem_client::{Api, NacosClient};
+use tandem_results::experiments::About;
+use tandem_results::experiments::listeners::{CONCERNED, COUNT, MEMORY, TOLD};
+use tandem_results::stats::Round;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{LIMIT, publish};
-use crate::bulk::allow_connections;
+use super::notify::shares_configurations;
+use super::{LIMIT, place, publish};
+use crate::{Done, Experiment, NotMeasured, Observation, Session, bulk};
 
 /// One listener of this many waits for the configuration that is changed first.
-const CONCERNED: usize = 1000;
+const FEW_AMONG: usize = 1000;
 
 /// Connections that are opened at the same time.
 const AT_ONCE: usize = 100;
 
-/// Sum of the content `1`.
-const MD5: &str = "c4ca4238a0b923820dcc509a6f75849b";
+/// How long all listeners wait before the memory is read.
+const SETTLE_TIME: Duration = Duration::from_secs(2);
 
-/// What was measured.
-#[derive(Debug)]
-pub struct Held {
-    /// Additional memory of the node in MiB while all listeners wait.
-    pub memory_mib: f64,
-    /// Time from a publication until the last of the few listeners that it concerns was answered.
-    pub few: Duration,
-    /// The same for a publication that concerns all others.
-    pub all: Duration,
+/// The content that the listeners know, and the one that replaces it.
+const KNOWN: &str = "1";
+const CHANGED: &str = "2";
+
+/// Has so many listeners wait at a cluster, spread evenly over its nodes.
+#[derive(Debug, Clone, Copy)]
+pub struct Held(pub usize);
+
+impl Experiment for Held {
+    fn about(&self) -> &'static About {
+        &TOLD
+    }
+
+    fn length(&self, _has_timers: bool) -> Duration {
+        Duration::from_secs(10)
+    }
+
+    fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
+        Box::pin(async move {
+            ensure!(shares_configurations(session.cluster), NotMeasured::NoSharedConfigurations);
+            bulk::allow_connections(self.0).map_err(anyhow::Error::msg)?;
+            let ids = ["few", "others"].map(|name| format!("{}-{}-{name}", session.tag, TOLD.name));
+            let rows = session.stop.run_until_cancelled(measure(session, &ids, self.0)).await;
+            let rows = rows.context("the run was interrupted").flatten();
+            Ok(bulk::remove_all(session, |api: &Api, id: &String| api.remove(id), &ids, rows).await?.into())
+        })
+    }
 }
 
-/// Has `count` listeners wait at the first node of a cluster, each for ten configurations.
-///
-/// # Errors
-/// When a listener is answered early or not at all.
-pub async fn run(cluster: &Cluster, count: usize) -> Result<Held> {
-    // Without more files, opening connections fails with a message of its own.
-    let _ = allow_connections(count);
-    let node = cluster.node(0)?;
-    let client = node.client();
-    for data_id in ["few", "all"] {
-        publish(&client, data_id, "1").await?;
+async fn measure(session: &Session<'_>, ids: &[String; 2], count: usize) -> Result<Vec<Observation>> {
+    place(session, ids, KNOWN).await?;
+    let memory = || session.cluster.rss_bytes().into_iter().reduce(u64::saturating_add);
+    let memory_before = memory();
+
+    let [few_id, others_id] = ids;
+    let few_count = count.div_ceil(FEW_AMONG);
+    let few = Waiting::open(session.clients, few_id, few_count).await?;
+    let others = Waiting::open(session.clients, others_id, count - few_count).await?;
+    sleep(SETTLE_TIME).await;
+
+    let mut rows = Vec::new();
+    if let Some((before, now)) = memory_before.zip(memory()) {
+        rows.push(Observation::new(MEMORY.name, "bytes", Round::of([now.saturating_sub(before) as f64])));
     }
-    sleep(Duration::from_secs(1)).await;
-    let memory = || cluster.rss_bytes().first().copied().unwrap_or_default() as f64 / f64::from(1 << 20);
-    let before = memory();
-    let (mut few, mut all) = (Vec::new(), Vec::new());
-    for first in (0..count).step_by(AT_ONCE) {
-        let opened = join_all((first..count.min(first + AT_ONCE)).map(|number| listen(&node.address, number))).await;
-        for (number, stream) in (first..).zip(opened) {
-            (if is_concerned(number) { &mut few } else { &mut all }).push(tokio::spawn(answered(stream?)));
+    let writer = session.clients.first().context("a cluster without nodes")?;
+    for (concerned, waiting) in [("a few", few), ("all others", others)] {
+        if !waiting.listeners.is_empty() {
+            let mut row = Observation::new(TOLD.name, "ms", Round::new()).with(CONCERNED, concerned);
+            row.record(Some(waiting.change(writer).await?));
+            rows.push(row);
         }
     }
-    sleep(Duration::from_secs(2)).await;
-    ensure!(!few.iter().chain(&all).any(tokio::task::JoinHandle::is_finished), "a listener was answered early");
-    let memory_mib = memory() - before;
-    let mut took = [Duration::ZERO; 2];
-    for ((data_id, listeners), took) in [("few", few), ("all", all)].into_iter().zip(&mut took) {
+    Ok(rows.into_iter().map(|row| row.with(COUNT, count.to_string())).collect())
+}
+
+/// The listeners of one configuration.
+struct Waiting<'a> {
+    data_id: &'a str,
+    /// Each task ends with the moment at which its listener was told of a change.
+    listeners: JoinSet<Result<Instant>>,
+}
+
+impl<'a> Waiting<'a> {
+    async fn open(nodes: &[Arc<NacosClient>], data_id: &'a str, count: usize) -> Result<Self> {
+        let mut listeners = JoinSet::new();
+        let places: Vec<&Arc<NacosClient>> = nodes.iter().cycle().take(count).collect();
+        for batch in places.chunks(AT_ONCE) {
+            for mut listener in try_join_all(batch.iter().map(|node| Listener::open(Arc::clone(node)))).await? {
+                let data_id = data_id.to_owned();
+                listeners.spawn(async move {
+                    listener.changed(&data_id, Some(KNOWN)).await?;
+                    Ok(Instant::now())
+                });
+            }
+            // These reads queue behind the requests of the batch, in a rate limit and at the nodes.
+            tokio::task::yield_now().await;
+            try_join_all(nodes.iter().map(|node| node.config(data_id))).await?;
+        }
+        Ok(Self { data_id, listeners })
+    }
+
+    /// Changes the configuration, and returns the time until the last listener was told.
+    async fn change(mut self, writer: &NacosClient) -> Result<Duration> {
+        if let Some(ended) = self.listeners.try_join_next() {
+            ended?.context("a listener could not wait")?;
+            anyhow::bail!("a node answered a listener before the publish");
+        }
         let begun = Instant::now();
-        publish(&client, data_id, "2").await?;
-        for listener in listeners {
-            let at = listener.await.context("a listener failed")??;
-            *took = (*took).max(at.saturating_duration_since(begun));
+        publish(writer, self.data_id, CHANGED).await?;
+        let mut last = begun;
+        loop {
+            let untold = self.listeners.len();
+            let next = timeout(LIMIT, self.listeners.join_next()).await;
+            match next.ok().with_context(|| format!("{untold} listeners were not told of a publish"))? {
+                Some(told) => last = last.max(told?.context("a listener failed")?),
+                None => return Ok(last - begun),
+            }
         }
     }
-    let [few, all] = took;
-    Ok(Held { memory_mib, few, all })
-}
-
-fn is_concerned(listener: usize) -> bool {
-    listener.is_multiple_of(CONCERNED)
-}
-
-async fn listen(address: &str, number: usize) -> Result<TcpStream> {
-    let mut stream = TcpStream::connect(address).await.context("a listener cannot connect")?;
-    let data_id = if is_concerned(number) { "few" } else { "all" };
-    let others: String = (0..9).map(|other| format!("other{}.{other}%02{GROUP}%02%01", number % 500)).collect();
-    let body = format!("Listening-Configs={data_id}%02{GROUP}%02{MD5}%01{others}");
-    let head = format!(
-        "POST /nacos/v1/cs/configs/listener HTTP/1.1\r\nHost: {address}\r\nLong-Pulling-Timeout: 120000\r\n\
-         Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n",
-        body.len()
-    );
-    stream.write_all(format!("{head}{body}").as_bytes()).await.context("a listener cannot ask")?;
-    Ok(stream)
-}
-
-/// When the answer arrived.
-async fn answered(mut stream: TcpStream) -> Result<Instant> {
-    let mut answer = [0; 512];
-    let length = timeout(LIMIT * 5, stream.read(&mut answer)).await.context("a listener was not answered")??;
-    let at = Instant::now();
-    ensure!(answer.get(..length).is_some_and(|it| it.starts_with(b"HTTP/1.1 200")), "a listener was refused");
-    Ok(at)
 }

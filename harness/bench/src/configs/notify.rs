@@ -56,7 +56,7 @@ impl Experiment for Notify {
 }
 
 /// Tandem nodes take no part in the embedded storage of official ones.
-fn shares_configurations(cluster: &Cluster) -> bool {
+pub(super) fn shares_configurations(cluster: &Cluster) -> bool {
     let has_none = cluster.nodes.iter().any(|node| node.kind == NodeKind::Nacos && is_naming_only(&node.version));
     !has_none && (!is_mixed(&cluster.nodes) || cluster.database_pid().is_some())
 }

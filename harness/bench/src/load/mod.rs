@@ -11,6 +11,7 @@
 //!   wait for a stalled server includes the stall (no coordinated omission).
 //! - `saturation`: every connection sends its next call as soon as the last is answered. This measures the highest
 //!   rate, but no latency, which would only depend on the number of connections.
+//! - `warm_up`: comes before each kind of request in every round.
 //! - [`workers`]: the open loop from several machines. Saturation is left out then, because one machine would drive it.
 //!
 //! Without workers, generator and servers share the machine. So a rate is valid for this machine only, and comparable
@@ -19,6 +20,7 @@
 mod configs;
 pub mod open_loop;
 pub(crate) mod saturation;
+pub(crate) mod warm_up;
 pub mod workers;
 
 use std::sync::Arc;
@@ -79,10 +81,9 @@ impl Experiment for Load {
         matches!(self.0, Calls::Beat | Calls::Query)
     }
 
-    fn length(&self, has_timers: bool) -> Duration {
+    fn length(&self, _has_timers: bool) -> Duration {
         let LoadPlan { open_loop, saturation, warm_up, .. } = self.1;
-        // A JVM warms up in one round of three, and other servers in seconds.
-        open_loop + saturation + if has_timers { warm_up / 3 } else { warm_up.min(Duration::from_secs(5)) }
+        open_loop + saturation + warm_up / 2
     }
 
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
@@ -129,8 +130,7 @@ pub struct LoadPlan {
     pub rate: u32,
     /// Duration of the open loop.
     pub open_loop: Duration,
-    /// Maximum duration of the warm-up. The warm-up ends when the rate is steady; a JVM needs
-    /// half a minute.
+    /// Maximum duration of the warm-up. It ends earlier when the rate is steady.
     pub warm_up: Duration,
     /// Duration of the saturation.
     pub saturation: Duration,
@@ -169,8 +169,8 @@ pub async fn run(
     let mut rows = Vec::new();
     let mut sent = 0;
     let mut warm_up = None;
-    if !session.is_warm && !plan.warm_up.is_zero() {
-        let done = saturation::warm_up(session, plan, calls.clone()).await?;
+    if !plan.warm_up.is_zero() {
+        let done = warm_up::run(session, plan, warm_up::LOAD_PERIOD, calls.clone()).await?;
         sent = done.calls;
         warm_up = Some(done);
     }
@@ -218,11 +218,11 @@ pub async fn run(
         }
         rows.push(row);
     }
-    // A round without a warm-up of its own relies on that of the first round.
-    let is_cold = plan.warm_up.is_zero() || warm_up.as_ref().is_some_and(|it| !it.is_steady);
-    rows.iter_mut().for_each(|it| it.is_cold = is_cold);
-    if let Some(done) = warm_up {
-        rows.iter_mut().for_each(|it| it.notes.push(done.note()));
+    for row in &mut rows {
+        match &warm_up {
+            Some(done) => done.describe(row, session.round),
+            None => row.is_cold = true,
+        }
     }
     if shortened {
         let note = format!("round {}: shortened, because its time was used up", session.round + 1);

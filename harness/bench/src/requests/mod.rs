@@ -31,7 +31,7 @@ use tokio::time::{Instant, sleep};
 
 use self::data::Data;
 use self::entries::Entries;
-use crate::load::{LoadPlan, saturation};
+use crate::load::{LoadPlan, saturation, warm_up};
 use crate::{Done, Experiment, NotMeasured, Observation, Session};
 
 /// The statuses of a server that lacks a request.
@@ -45,6 +45,9 @@ const REST_SHARE: f64 = 0.15;
 const REST_STEP: Duration = Duration::from_millis(100);
 const REST_LIMIT: Duration = Duration::from_secs(3);
 
+/// The period of a warm-up. It is short, because a round has about 90 warm-ups.
+const WARM_UP_PERIOD: Duration = Duration::from_millis(500);
+
 /// The sizes of the benchmark.
 #[derive(Debug, Clone)]
 pub struct Requests {
@@ -52,8 +55,10 @@ pub struct Requests {
     pub entries: usize,
     /// Only requests whose name or interface has one of these texts; all if there is none.
     pub only: Vec<String>,
-    /// Each request is sent for `saturation`. A JVM gets a warm-up in each stage.
+    /// Each request is sent for `saturation`, after its own warm-up.
     pub load: LoadPlan,
+    /// Whether it is an error when a target lacks a request, or its response lacks entries. Otherwise the row is left out.
+    pub is_strict: bool,
 }
 
 /// One kind of request through one interface.
@@ -95,10 +100,10 @@ impl Experiment for Requests {
         &ABOUT
     }
 
-    fn length(&self, has_timers: bool) -> Duration {
-        let (requests, stages, placing) = (80, 3, Duration::from_secs(20));
-        let warm_ups = if has_timers { self.load.warm_up * stages } else { Duration::ZERO };
-        self.load.saturation * requests + placing + warm_ups
+    fn length(&self, _has_timers: bool) -> Duration {
+        let (requests, placing) = (80, Duration::from_secs(20));
+        let usual_warm_up = self.load.warm_up.min(WARM_UP_PERIOD * 4);
+        (usual_warm_up + self.load.saturation) * requests + placing
     }
 
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
@@ -130,7 +135,8 @@ impl Requests {
 
     fn pages(session: &Session<'_>, data: &Data) -> Result<Vec<Request>> {
         // r-nacos looks for a text anywhere in a data id, and takes a star for itself.
-        let wildcard = if is_all(session, NodeKind::Rnacos) { "" } else { "*" };
+        let is_rnacos = session.cluster.nodes.iter().all(|node| node.kind == NodeKind::Rnacos);
+        let wildcard = if is_rnacos { "" } else { "*" };
         Ok(naming::pages(session.api(), data)?
             .into_iter()
             .chain(config::pages(session.api(), data, wildcard)?)
@@ -145,48 +151,55 @@ impl Requests {
     async fn stage(&self, session: &Session<'_>, requests: Vec<Request>) -> Result<Vec<Observation>> {
         let (mut rows, mut served) = (Vec::new(), Vec::new());
         for request in requests {
-            match examine(session, &request).await? {
-                Responses::Right => served.push(request),
-                Responses::NotServed => {}
-                Responses::Wrong(note) => {
-                    // At another server it is no failure of the run, and only leaves the row out.
-                    let errors = is_all(session, NodeKind::Tandem).into();
-                    rows.push(Observation { errors, notes: vec![note], ..request.row(Round::default()) });
+            let problem = match examine(session, &request).await? {
+                Responses::Right => {
+                    served.push(request);
+                    continue;
                 }
-            }
+                Responses::NotServed if !self.is_strict => continue,
+                Responses::NotServed => "the server lacks this request".to_owned(),
+                Responses::Wrong(note) => note,
+            };
+            let errors = u64::from(self.is_strict);
+            rows.push(Observation { errors, notes: vec![problem], ..request.row(Round::default()) });
         }
         rest(session.cluster).await;
-        let is_cold = !self.warm_up(session, &served).await?;
         for request in served.iter().take_while(|_| !session.stop.is_cancelled()) {
             ensure!(!session.is_over(), NotMeasured::NoTime);
             session.progress.status(&format!("{} at {}", request.title(), session.cluster.target));
-            rows.push(Observation { is_cold, ..self.measure(session, request).await? });
+            rows.push(self.measure(session, request).await?);
         }
         Ok(rows)
     }
 
-    /// Sends all requests in turn until the JVMs have a steady rate. Returns whether they have. Other servers need none.
-    async fn warm_up(&self, session: &Session<'_>, requests: &[Request]) -> Result<bool> {
-        let is_native = is_all(session, NodeKind::Tandem) || is_all(session, NodeKind::Rnacos);
-        let Some(most) = requests.iter().map(|request| request.calls.len()).max().filter(|_| !is_native) else {
-            return Ok(true);
-        };
-        let turn = |number: usize| requests.iter().filter_map(move |it| it.calls.iter().cycle().nth(number));
-        let calls = (0..most).flat_map(turn).map(|(call, _)| call.clone()).collect();
-        Ok(saturation::warm_up(session, self.load, calls).await?.is_steady)
-    }
-
     async fn measure(&self, session: &Session<'_>, request: &Request) -> Result<Observation> {
         let calls: Arc<[Call]> = request.calls.iter().map(|(call, _)| call.clone()).collect();
+        let warm_up = match warm_up::run(session, self.load, WARM_UP_PERIOD, calls.clone()).await {
+            Ok(warm_up) => warm_up,
+            // The other requests of the round can still be measured.
+            Err(error) => {
+                return Ok(Observation {
+                    errors: 1,
+                    notes: vec![format!("{error:#}")],
+                    ..request.row(Round::default())
+                });
+            }
+        };
+        if request.is_write {
+            // What the warm-up has left to do must not count for the measured requests.
+            rest(session.cluster).await;
+        }
         let before = cpu_seconds(session.cluster);
-        let done = saturation::run(session, self.load.saturation, self.load.connections, calls, 0).await?;
+        let done = saturation::run(session, self.load.saturation, self.load.connections, calls, warm_up.calls).await?;
         if request.is_write {
             rest(session.cluster).await;
         }
         let micros = (cpu_seconds(session.cluster) - before) * 1e6;
         let each = (done.answered > 0).then(|| micros / done.answered as f64);
-        let row = request.row(Round::of(each));
-        Ok(Observation { errors: done.errors, notes: done.first_error.into_iter().collect(), ..row })
+        let mut row = Observation { errors: done.errors, ..request.row(Round::of(each)) };
+        row.notes.extend(done.first_error);
+        warm_up.describe(&mut row, session.round);
+        Ok(row)
     }
 }
 
@@ -201,7 +214,7 @@ async fn examine(session: &Session<'_>, request: &Request) -> Result<Responses> 
     for client in session.clients {
         for (call, entries) in request.calls.iter().take(CHECKED) {
             let reply = client.send_within(&call.clone().with_any_status(), CALL_LIMIT).await?;
-            if NOT_SERVED.contains(&reply.status) && !is_all(session, NodeKind::Tandem) {
+            if NOT_SERVED.contains(&reply.status) {
                 return Ok(Responses::NotServed);
             }
             if !call.expect.holds(reply.status, &reply.body) {
@@ -213,10 +226,6 @@ async fn examine(session: &Session<'_>, request: &Request) -> Result<Responses> 
         }
     }
     Ok(Responses::Right)
-}
-
-fn is_all(session: &Session<'_>, kind: NodeKind) -> bool {
-    session.cluster.nodes.iter().all(|node| node.kind == kind)
 }
 
 /// The CPU time of all nodes, and of their database server.

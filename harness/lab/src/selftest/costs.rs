@@ -74,7 +74,6 @@ async fn measure(cluster: &Cluster, round: usize, record: &mut Record) -> Result
         cluster,
         clients: &clients,
         round,
-        is_warm: false,
         tag: "cost".to_owned(),
         fixture: None,
         resident: None,

@@ -3,11 +3,14 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::ensure;
 use clap::Args;
 use tandem_bench::capacity::{Capacity, PER_CONNECTION, Sizes};
 use tandem_bench::profile::{Planned, Profile};
+use tandem_client::Protocol;
 use tandem_results::Results;
 use tandem_results::experiments::capacity::NAME;
+use tandem_targets::TargetSpec;
 
 use crate::cli::measure::{MeasureArgs, Measuring};
 use crate::cli::time::duration;
@@ -17,6 +20,9 @@ const FIRST_SIZE: usize = 1000;
 
 /// Longest time for the search at a target.
 const SEARCH_LIMIT: Duration = Duration::from_secs(3 * 3600);
+
+/// The usual number of HTTP connections to each node.
+const HTTP_CONNECTIONS: usize = 8;
 
 /// The longest measurement of one size.
 const HOLD_MAX: Duration = Duration::from_secs(600);
@@ -40,12 +46,12 @@ pub(in crate::cli) struct CapacityArgs {
     /// Instances per service
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     per_service: u32,
-    /// Instances that each gRPC connection holds, all of different services
-    #[arg(long, default_value_t = PER_CONNECTION as u32, value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    per_connection: u32,
-    /// HTTP connections to each node; with TLS, a login or --max-rate each has one request in flight, otherwise several
-    #[arg(long, hide_short_help = true, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=1000))]
-    connections: u32,
+    /// Instances that each gRPC connection holds, all of different services [default: 10]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    per_connection: Option<u32>,
+    /// HTTP connections to each node; with TLS, a login or --max-rate each has one request in flight, otherwise several [default: 8]
+    #[arg(long, hide_short_help = true, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    connections: Option<u32>,
     #[command(flatten)]
     measure: MeasureArgs,
 }
@@ -59,8 +65,8 @@ pub(super) async fn run(args: CapacityArgs) -> anyhow::Result<ExitCode> {
         sizes: args.instances.map_or(Sizes::From(FIRST_SIZE), |it| Sizes::Only(it as usize)),
         hold: args.duration,
         per_service: args.per_service as usize,
-        connections: args.connections as usize,
-        per_connection: args.per_connection as usize,
+        connections: args.connections.map_or(HTTP_CONNECTIONS, |count| count as usize),
+        per_connection: args.per_connection.map_or(PER_CONNECTION, |count| count as usize),
     };
     let (wanted, targets) = (f64::from(args.instances.unwrap_or_default()), args.measure.targets.len());
     let held = move |results: &Results| {
@@ -68,5 +74,16 @@ pub(super) async fn run(args: CapacityArgs) -> anyhow::Result<ExitCode> {
         wanted == 0.0 || found.filter(|it| it.p50 >= wanted).count() == targets
     };
     let profile = Profile::alone(NAME, 1, Planned::new(capacity, SEARCH_LIMIT));
-    Measuring::of_profile(args.measure, profile).await?.measure(held).await
+    let mut measuring = Measuring::of_profile(args.measure, profile).await?;
+    let usual = measuring.parts.options.access.protocol;
+    let speaks_grpc = |target: &TargetSpec| target.protocol.unwrap_or(usual) == Protocol::Grpc;
+    ensure!(
+        args.per_connection.is_none() || measuring.plan.targets.iter().any(speaks_grpc),
+        "--per-connection is for gRPC, but the clients of this run speak HTTP; --connections is for HTTP"
+    );
+    ensure!(
+        args.connections.is_none() || !measuring.plan.targets.iter().all(speaks_grpc),
+        "--connections is for HTTP, but the clients of this run speak gRPC; use --per-connection, or add --protocol v1"
+    );
+    measuring.measure(held).await
 }

@@ -19,7 +19,7 @@ const SET_UP: Duration = Duration::from_secs(90);
 
 /// Measure latency at a fixed rate (open loop), then the highest rate and the CPU time for it.
 ///
-/// Each kind of load begins with a warm-up at full speed, and gets a ratio only if its rate became steady. --max-rate
+/// In every round, each kind of load begins with a warm-up at full speed, and gets a ratio only if its rate became steady. --max-rate
 /// leaves out everything at full speed. Over gRPC a heartbeat has a constant response, so its cost is the floor for the other kinds.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct LoadArgs {
@@ -90,6 +90,7 @@ pub(super) async fn run(args: LoadArgs) -> anyhow::Result<ExitCode> {
     args.workers.apply(&mut measuring.parts.options);
     if let Some(rate_max) = measuring.parts.options.access.rate_max {
         ensure!(has_open_loop, "--rate 0 leaves only the load at full speed, which --max-rate {rate_max} forbids");
+        ensure!(args.warm_up.is_none(), "--warm-up sends requests at full speed, which --max-rate {rate_max} forbids");
         ensure!(args.rate <= rate_max, "--rate {} is above --max-rate {rate_max}", args.rate);
     }
     measuring.measure(|_| true).await

@@ -19,8 +19,8 @@ const SET_UP: Duration = Duration::from_secs(3600);
 
 /// Measure the CPU time of every kind of request, through each interface, with small and large data.
 ///
-/// The table begins with the request at which Tandem is furthest behind. The suffixes /logins and /database of a target
-/// start it with authentication and with MariaDB. Exits with 1 when a response of Tandem lacks its entries.
+/// The table begins with the request at which the first target is furthest behind. The suffixes /logins and /database of
+/// a target start it with authentication and with MariaDB.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct RequestsArgs {
     /// Clusters to start and measure
@@ -38,12 +38,15 @@ pub(in crate::cli) struct RequestsArgs {
     /// How long each request is sent in each round
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration)]
     duration: Duration,
-    /// Longest warm-up of a JVM, three times in each round [default: 1m]
+    /// Longest warm-up of each request in each round; it ends when the rate is steady [default: 1m]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     warm_up: Option<Duration>,
     /// Rounds, in which the targets alternate; a ratio needs three
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1000))]
     rounds: u32,
+    /// Exit with 1 when a target lacks a request, a response lacks its entries, or a request fails
+    #[arg(long, hide_short_help = true)]
+    strict: bool,
     #[command(flatten)]
     run: RunArgs,
 }
@@ -52,6 +55,11 @@ pub(super) async fn run(args: RequestsArgs) -> anyhow::Result<ExitCode> {
     for target in &args.targets {
         ensure!(target.urls().is_none(), "{target} runs already, so its CPU time is not known; try tandem bench load");
     }
+    let is_here = args.run.launch_options().kubernetes.is_none();
+    ensure!(
+        is_here,
+        "the CPU time of pods is not known, so bench requests takes no --kube-context; try tandem bench load"
+    );
     let load = LoadPlan {
         rate: 0,
         open_loop: Duration::ZERO,
@@ -59,15 +67,11 @@ pub(super) async fn run(args: RequestsArgs) -> anyhow::Result<ExitCode> {
         saturation: args.duration,
         connections: args.connections as usize,
     };
-    let limit = SET_UP + load.warm_up * 3 + load.saturation * 200;
-    let planned = Planned::new(Requests { entries: args.services as usize, only: args.kinds, load }, limit);
+    let limit = SET_UP + (load.warm_up + load.saturation) * 200;
+    let requests = Requests { entries: args.services as usize, only: args.kinds, load, is_strict: args.strict };
+    let planned = Planned::new(requests, limit);
     let profile = Profile::alone("requests", args.rounds as usize, planned);
     let measure = MeasureArgs { targets: args.targets, run: args.run };
-    Measuring::of_profile(measure, profile).await?.measure(has_right_responses).await
-}
-
-fn has_right_responses(results: &Results) -> bool {
-    let own = results.targets.iter().filter(|target| target.nodes.iter().all(|node| node.kind == "tandem"));
-    let mut rows = own.flat_map(|target| results.measurements.iter().filter(|row| row.target == target.target));
-    rows.all(|row| row.errors == 0)
+    let has_passed = |results: &Results| !args.strict || results.measurements.iter().all(|row| row.errors == 0);
+    Measuring::of_profile(measure, profile).await?.measure(has_passed).await
 }

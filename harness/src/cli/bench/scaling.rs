@@ -16,11 +16,11 @@ use crate::cli::access_args::ProtocolName;
 use crate::cli::measure::{MeasureArgs, Measuring, RunArgs};
 use crate::cli::time::duration;
 
-/// Longest warm-up of a cluster that has just started, for each kind of request.
+/// Longest warm-up of each kind of request at each size.
 const WARM_UP: Duration = Duration::from_secs(20);
 
 /// Longest time for a curve at a target. It ends before the size that would take longer.
-const CURVE_LIMIT: Duration = Duration::from_secs(600);
+const CURVE_LIMIT: Duration = Duration::from_secs(1200);
 
 /// Measure how latency, CPU time and memory grow with instances per service, with services, and with nodes.
 ///

@@ -131,6 +131,7 @@ impl CasesArgs {
 
 pub(super) async fn run(args: CasesArgs) -> Result<ExitCode> {
     let (files, targets) = args.chosen()?;
+    args.launch.check(&targets, !args.recordings_only)?;
     let cases = own_cases::load(&files)?;
     let options = LaunchOptions { access: args.login.options(&targets)?, ..args.launch.options() };
     let compat = compat::folder(args.compat.as_deref())?;

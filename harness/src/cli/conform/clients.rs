@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Args;
 use tandem_conformance::clients::sdk::Sdk;
 use tandem_conformance::clients::session::ClientSession;
@@ -37,6 +37,9 @@ pub(super) struct ClientsArgs {
 
 pub(super) async fn run(args: ClientsArgs) -> Result<ExitCode> {
     require_plain(&args.targets)?;
+    args.launch.check(&args.targets, false)?;
+    let starts_all = args.targets.iter().all(|target| target.urls().is_none());
+    ensure!(!args.auth || starts_all, "--auth is for servers that the harness starts, not for a running one");
     let mut sdks = if args.sdks.is_empty() { <Sdk as clap::ValueEnum>::value_variants().to_vec() } else { args.sdks };
     sdks.sort_unstable();
     sdks.dedup();

@@ -61,6 +61,7 @@ pub(super) struct RandomArgs {
 
 pub(super) async fn run(args: RandomArgs) -> Result<ExitCode> {
     require_plain(&args.targets)?;
+    args.launch.check(&args.targets, true)?;
     let kinds = subjects(&args.targets)?;
     let mut launch = args.launch.options();
     let version = reference_version(args.version.as_deref(), &args.targets, &launch).await?;
