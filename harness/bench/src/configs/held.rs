@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use futures::future::{LocalBoxFuture, try_join_all};
 use tandem_client::simulated::Listener;
-use tandem_client::{Api, NacosClient};
+use tandem_client::{Api, NacosClient, Protocol};
 use tandem_results::experiments::About;
 use tandem_results::experiments::listeners::{CONCERNED, COUNT, MEMORY, TOLD};
 use tandem_results::stats::Round;
@@ -46,9 +46,13 @@ impl Experiment for Held {
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(async move {
             ensure!(shares_configurations(session.cluster), NotMeasured::NoSharedConfigurations);
-            bulk::allow_connections(self.0).map_err(anyhow::Error::msg)?;
+            // The HTTP client keeps a second descriptor of each socket, to abort a request.
+            let files_each = if session.api().protocol == Protocol::Grpc { 1 } else { 2 };
+            let (count, files) = (self.0, self.0 * files_each);
+            let has_files = bulk::allow_connections(files).is_ok();
+            ensure!(has_files, "{count} listeners need more than {files} open files; raise the limit (ulimit -Hn)");
             let ids = ["few", "others"].map(|name| format!("{}-{}-{name}", session.tag, TOLD.name));
-            let rows = session.stop.run_until_cancelled(measure(session, &ids, self.0)).await;
+            let rows = session.stop.run_until_cancelled(measure(session, &ids, count)).await;
             let rows = rows.context("the run was interrupted").flatten();
             Ok(bulk::remove_all(session, |api: &Api, id: &String| api.remove(id), &ids, rows).await?.into())
         })
