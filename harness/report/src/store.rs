@@ -64,6 +64,7 @@ fn parse(text: &str) -> anyhow::Result<Results> {
     }
     let mut results: Results = serde_json::from_str(text).with_context(|| format!("it does not follow `{SCHEMA}`"))?;
     results.faults.iter_mut().for_each(Fault::withdraw_early_failure);
+    results.mark_inconclusive();
     Ok(results)
 }
 

@@ -5,6 +5,7 @@
 //! says otherwise.
 //!
 //! - [`experiments`]: their names and texts; [`rows`], [`ratios`], [`stats`]: from observations to measurements
+//! - [`resolution`], `inconclusive`: what a measurement can support
 //! - [`cases`], [`client_calls`]: what the verdict on an API case means
 //! - [`products`]: what each product documents, and the known causes of its findings
 //! - [`history`]: the events of a fault scenario; [`host`]: the machine and its load
@@ -21,12 +22,14 @@ pub mod experiments;
 mod fault;
 pub mod history;
 pub mod host;
+mod inconclusive;
 mod measurement;
 mod named;
 mod observation;
 pub mod products;
 pub mod ratios;
 mod rename;
+pub mod resolution;
 pub mod rows;
 pub mod secrets;
 mod shell;
@@ -41,7 +44,7 @@ pub use fault::{
     Fault, FaultCheck, FaultEvidence, FaultFigure, FaultViolation, Lane, LogLine, TimelineEvent, TimelineSample,
     unseen_bugs,
 };
-pub use measurement::{Agreement, Measurement, PairCheck, Ratio, RoundStats, WindowCheck};
+pub use measurement::{Agreement, Measurement, PairCheck, Range, Ratio, RoundStats, WindowCheck};
 pub use observation::{Observation, keep_first};
 pub use shell::quoted;
 

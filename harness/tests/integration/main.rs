@@ -9,7 +9,9 @@ mod common;
 mod compare;
 mod conform;
 mod containers;
+mod engine;
 mod fault;
+mod flags;
 mod fleet;
 mod generated;
 mod give_back;
@@ -23,4 +25,5 @@ mod verify;
 mod verify_addresses;
 #[path = "../common/verifying.rs"]
 mod verifying;
+mod warm_up;
 mod workers;

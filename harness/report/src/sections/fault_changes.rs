@@ -103,7 +103,8 @@ fn compared(own: &Fault, other: &Fault, language: Language) -> BTreeMap<Change, 
     let change = match (own.outcome, other.outcome) {
         (Outcome::Pass, Outcome::Fail) => Change::Better,
         (Outcome::Fail, Outcome::Pass) => Change::Worse,
-        _ => Change::Unclear,
+        _ if has_verdicts => Change::Unclear,
+        _ => Change::NotJudged,
     };
     let [own_verdict, other_verdict] = [own, other].map(|fault| faults::verdict(fault.outcome, language));
     add(change, language.pick("verdict", "结论"), own_verdict, other_verdict);
