@@ -22,7 +22,7 @@ pub(super) enum Level {
 
 /// A badge.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Badge {
+pub(crate) struct Badge {
     /// File name without its extension.
     pub(super) name: String,
     /// Text of the left half.
@@ -44,7 +44,7 @@ struct Endpoint<'a> {
 }
 
 /// A badge for each server beside each version, and one for the first ratio of the newest run that has one.
-pub(super) fn badges(runs: &[Results], boards: &[Board<'_>]) -> Vec<Badge> {
+pub(crate) fn badges(runs: &[Results], boards: &[Board<'_>]) -> Vec<Badge> {
     let mut badges: Vec<Badge> = Vec::new();
     for board in boards {
         for server in compatibility::servers(&board.conformance).iter().filter(|server| !server.is_informative) {

@@ -10,10 +10,10 @@
 //! The site is a function of `runs/*/results.json`. Publishing a run stores its results there and writes every page
 //! again. A new run is therefore added, an existing one is replaced, and the same runs always give the same bytes.
 
-mod badge;
+pub(crate) mod badge;
 pub(crate) mod boards;
 pub(crate) mod matrix;
-mod pages;
+pub(crate) mod pages;
 mod split;
 
 use std::collections::BTreeSet;

@@ -16,7 +16,7 @@ use crate::{figures, format, headlines};
 const ADD_A_RUN: &str = "tandem conform my-server=http://127.0.0.1:8848 --out run\ntandem report run --publish site";
 
 /// Each page with its name, without `.html`. `runs` begin with the newest.
-pub(super) fn all(runs: &[Results], boards: &[Board<'_>], badges: &[Badge]) -> Vec<(String, Page)> {
+pub(crate) fn all(runs: &[Results], boards: &[Board<'_>], badges: &[Badge]) -> Vec<(String, Page)> {
     let products = products(runs);
     let mut pages = vec![
         ("index".to_owned(), overview(runs, boards, &products, badges)),

@@ -18,6 +18,7 @@ mod schema;
 mod secrets;
 mod site;
 mod store;
+mod swap;
 mod timeline;
 
 use tandem_results::Results;
