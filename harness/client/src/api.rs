@@ -221,12 +221,19 @@ impl Api {
     /// Listens to a configuration whose known content has this MD5 sum. Over HTTP the answer waits for the change, for 30
     /// s at most. Over gRPC it comes at once, and the change is pushed.
     pub fn listen(&self, data_id: &str, md5: &str) -> Rendered {
+        self.listen_to_all(&[(data_id, md5)])
+    }
+
+    /// As [`Self::listen`], for several configurations, each with its MD5 sum.
+    pub fn listen_to_all(&self, configs: &[(&str, &str)]) -> Rendered {
         if self.protocol == Protocol::Grpc {
-            let listened = [self.config(data_id, Some(("md5", md5)))];
+            let listened =
+                Vec::from_iter(configs.iter().map(|&(data_id, md5)| self.config(data_id, Some(("md5", md5)))));
             return Ok(grpc("ConfigBatchListenRequest", &json!({ "listen": true, "configListenContexts": listened })));
         }
         let tenant = if self.namespace.is_empty() { String::new() } else { format!("\u{2}{}", self.namespace) };
-        let listened = format!("{data_id}\u{2}{GROUP}\u{2}{md5}{tenant}\u{1}");
+        let listened: String =
+            configs.iter().map(|(data_id, md5)| format!("{data_id}\u{2}{GROUP}\u{2}{md5}{tenant}\u{1}")).collect();
         // Servers with authentication take the namespace from the parameter.
         let call = Call::new(Method::POST, &self.context, "/v1/cs/configs/listener", &[], Expect::Any)?;
         let call = if self.namespace.is_empty() { call } else { call.with(&[("tenant", &self.namespace)])? };

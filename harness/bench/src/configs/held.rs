@@ -20,6 +20,12 @@ use crate::{Done, Experiment, NotMeasured, Observation, Session, bulk};
 /// One listener of this many waits for the configuration that is changed first.
 const FEW_AMONG: usize = 1000;
 
+/// Like an application with several configurations, each listener also waits for so many that never appear.
+const FURTHER_CONFIGS: usize = 9;
+
+/// The number of applications. The listeners of one application wait for the same further configurations.
+const APPLICATIONS: usize = 500;
+
 /// Connections that are opened at the same time.
 const AT_ONCE: usize = 100;
 
@@ -98,6 +104,9 @@ impl<'a> Waiting<'a> {
         let places: Vec<&Arc<NacosClient>> = nodes.iter().cycle().take(count).collect();
         for batch in places.chunks(AT_ONCE) {
             for mut listener in try_join_all(batch.iter().map(|node| Listener::open(Arc::clone(node)))).await? {
+                let application = listeners.len() % APPLICATIONS;
+                let further = |number| format!("tandem-absent-{application}.{number}");
+                listener.absent_configs = (0..FURTHER_CONFIGS).map(further).collect();
                 let data_id = data_id.to_owned();
                 listeners.spawn(async move {
                     listener.changed(&data_id, Some(KNOWN)).await?;

@@ -20,6 +20,8 @@ pub struct Listener {
     node: Arc<NacosClient>,
     /// Its own connection, if it speaks gRPC.
     grpc: Option<(Connection, Stream)>,
+    /// The data ids of configurations that do not exist, to which it listens too.
+    pub absent_configs: Vec<String>,
 }
 
 /// How a node has told of a change.
@@ -36,7 +38,7 @@ impl Listener {
     pub fn open(node: Arc<NacosClient>) -> Exchange<'static, Self> {
         Box::pin(async move {
             let grpc = if node.api().protocol == Protocol::Grpc { Some(node.connect().await?) } else { None };
-            Ok(Self { node, grpc })
+            Ok(Self { node, grpc, absent_configs: Vec::new() })
         })
     }
 
@@ -60,7 +62,9 @@ impl Listener {
     pub fn changed<'a>(&'a mut self, data_id: &'a str, known: Option<&'a str>) -> Exchange<'a, Notice> {
         Box::pin(async move {
             let md5 = known.map(|content| text::md5(content.as_bytes())).unwrap_or_default();
-            let call = self.node.api().listen(data_id, &md5)?;
+            let mut configs = vec![(data_id, md5.as_str())];
+            configs.extend(self.absent_configs.iter().map(|absent| (absent.as_str(), "")));
+            let call = self.node.api().listen_to_all(&configs)?;
             while !names(&self.send(&call).await?.body, data_id) {
                 if let Some((connection, stream)) = &mut self.grpc {
                     return pushed(connection, stream, data_id).await?.ok_or_else(|| ClientError::Broken {

@@ -15,8 +15,9 @@ pub const TOLD: About = About {
     does: "notifies many listeners in",
     shape: Shape::Bars,
     method: "Each listener has a connection of its own, and they are spread evenly over the nodes. One in a thousand waits \
-        for one configuration, and all others for a second one. The clock starts when a publish is sent, and stops when the \
-        last listener of that configuration is told. The memory is the growth of all nodes together while the listeners wait.",
+        for one configuration, and all others for a second one. Each also waits for nine configurations that never appear. \
+        The clock starts when a publish is sent, and stops when the last listener of that configuration is told. \
+        The memory is the growth of all nodes together while the listeners wait.",
     ..About::TIME
 };
 
