@@ -15,14 +15,14 @@ use super::answer::{KEPT_BODY, WHOLE_BODY};
 use super::case::{Case, CaseSet, Topology};
 use super::place::Fixture;
 use super::play::{Pace, Player};
-use super::recording::{Line, RecordedWith, WITH_FILE, cases_file};
+use super::recording::{Line, RecordedWith, WITH_FILE, cases_file, packed, read_lines};
 use super::runner::{place, topology};
 use super::session::NO_CONSOLE;
 
 /// Subject and location of a recording.
 #[derive(Debug)]
 pub struct Recording<'a> {
-    /// Name of the sequence. Its answers are stored in `NAME-cases.jsonl`.
+    /// Name of the sequence. Its answers are stored in `NAME-cases.jsonl.gz`.
     pub sequence: &'a str,
     /// Ids of the cases with answers to replace; empty for all cases.
     pub only: &'a [String],
@@ -141,7 +141,8 @@ fn save(
         Err(_) => BTreeMap::new(),
     };
     let mut kept = IndexMap::new();
-    for text in std::fs::read_to_string(&cases_path).unwrap_or_default().lines() {
+    let stored = if cases_path.exists() { read_lines(&cases_path)? } else { String::new() };
+    for text in stored.lines() {
         let line: Line = serde_json::from_str(text).with_context(|| format!("in {}", cases_path.display()))?;
         if line.topology != topology || !recording.only.is_empty() || unasked.contains(&line.id.as_str()) {
             kept.insert((line.topology, line.id), text.to_owned());
@@ -167,16 +168,16 @@ fn save(
         None => {}
     }
     all.insert(file, with);
-    replace(&cases_path, &kept.into_values().map(|line| line + "\n").collect::<String>())?;
-    replace(&with_path, &format!("{}\n", serde_json::to_string_pretty(&all).context("cannot write the origin")?))
+    replace(&cases_path, packed(&kept.into_values().map(|line| line + "\n").collect::<String>())?)?;
+    replace(&with_path, format!("{}\n", serde_json::to_string_pretty(&all).context("cannot write the origin")?))
 }
 
 /// Replaces a file atomically.
-pub(super) fn replace(path: &Path, text: &str) -> Result<()> {
+pub(super) fn replace(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
     let dir = path.parent().unwrap_or(Path::new("."));
     let mut file =
         tempfile::NamedTempFile::new_in(dir).with_context(|| format!("cannot write in {}", dir.display()))?;
-    file.write_all(text.as_bytes()).with_context(|| format!("cannot write {}", path.display()))?;
+    file.write_all(content.as_ref()).with_context(|| format!("cannot write {}", path.display()))?;
     file.persist(path).with_context(|| format!("cannot replace {}", path.display()))?;
     Ok(())
 }
@@ -194,7 +195,7 @@ mod tests {
             let lines: Vec<Line> = ids.iter().map(|id| serde_json::from_value(line(id)).unwrap()).collect();
             let with = serde_json::json!({"how": "", "when": "", "artifacts": [], "places": {}});
             save(&lines, unasked, serde_json::from_value(with).unwrap(), Topology::Standalone, &recording).unwrap();
-            let text = std::fs::read_to_string(folder.path().join(cases_file("v3"))).unwrap();
+            let text = read_lines(&folder.path().join(cases_file("v3"))).unwrap();
             let lines = text.lines().map(|it| serde_json::from_str::<Line>(it).unwrap());
             lines.map(|it| format!("{} {}", it.id, it.status)).collect::<Vec<_>>()
         };

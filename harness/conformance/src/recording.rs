@@ -1,14 +1,17 @@
-//! Reads recorded answers of real servers: `compat/recordings/VERSION/*.jsonl`.
+//! Reads recorded answers of real servers: `compat/recordings/VERSION/*.jsonl.gz`, with one answer on each line.
 //!
 //! `naming-api-observed.jsonl.gz` is the first recording, made with individual requests
-//! (`compat/spec/naming-api.md` §18). It is packed, because it never changes.
-//! `naming-cases.jsonl` has answers that were recorded with the sequence of the cases. It takes precedence, because
+//! (`compat/spec/naming-api.md` §18).
+//! `naming-cases.jsonl.gz` has answers that were recorded with the sequence of the cases. It takes precedence, because
 //! some answers of the first recording depend on its duration. `recorded-with.json` describes the origin of each file.
 
 use std::collections::{BTreeMap, HashMap};
+use std::io::Write as _;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
 use tandem_client::wire::Framing;
 
@@ -20,18 +23,30 @@ use super::place::Place;
 const FILES: [&str; 8] = [
     "naming-api-observed.jsonl.gz",
     CASES_FILE,
-    "field-cases.jsonl",
-    "config-cases.jsonl",
-    "auth-cases.jsonl",
-    "v2-cases.jsonl",
-    "v3-cases.jsonl",
-    "grpc-cases.jsonl",
+    "field-cases.jsonl.gz",
+    "config-cases.jsonl.gz",
+    "auth-cases.jsonl.gz",
+    "v2-cases.jsonl.gz",
+    "v3-cases.jsonl.gz",
+    "grpc-cases.jsonl.gz",
 ];
 /// Recorded answers of the sequence `naming`. Each sequence has such a file.
-pub(crate) const CASES_FILE: &str = "naming-cases.jsonl";
+pub(crate) const CASES_FILE: &str = "naming-cases.jsonl.gz";
 /// Name of the file with a sequence's answers.
 pub(crate) fn cases_file(sequence: &str) -> String {
-    format!("{sequence}-cases.jsonl")
+    format!("{sequence}-cases.jsonl.gz")
+}
+
+/// Reads and decompresses a file of recorded answers.
+pub(super) fn read_lines(path: &Path) -> Result<String> {
+    let text = tandem_text::open_unpacked(path).and_then(std::io::read_to_string);
+    text.with_context(|| format!("cannot read {}", path.display()))
+}
+
+/// Compresses the lines of recorded answers. The same lines always give the same bytes.
+pub(super) fn packed(lines: &str) -> Result<Vec<u8>> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
+    encoder.write_all(lines.as_bytes()).and_then(|()| encoder.finish()).context("cannot compress a recording")
 }
 
 /// Name of the file that describes the origin of the recordings.
@@ -157,9 +172,7 @@ impl Recordings {
             }
             let described =
                 with.get(file).with_context(|| format!("{} does not describe {file}", with_path.display()))?;
-            let text = tandem_text::open_unpacked(&path)
-                .and_then(std::io::read_to_string)
-                .with_context(|| format!("cannot read {}", path.display()))?;
+            let text = read_lines(&path)?;
             all.read(file, &text, described).with_context(|| format!("in {}", path.display()))?;
         }
         ensure!(!all.answers.is_empty(), "no recordings in {}", dir.display());

@@ -14,7 +14,7 @@ use super::case::CaseSet;
 use super::difference::Differences;
 use super::kept::Kept;
 use super::play::Pace;
-use super::recording::{CASES_FILE, Recordings, WITH_FILE};
+use super::recording::{CASES_FILE, Recordings, WITH_FILE, packed};
 use super::runner::{Options, conformance, run};
 
 /// Starts a server that answers every request with 200. `answer` creates the body from the number of earlier requests
@@ -175,7 +175,7 @@ fn recordings(bodies: &[(&str, &str, &str)]) -> Recordings {
             lines.push_str(&format!("{line}\n"));
         }
     }
-    std::fs::write(dir.path().join(CASES_FILE), lines).expect("write");
+    std::fs::write(dir.path().join(CASES_FILE), packed(&lines).expect("packed")).expect("write");
     Recordings::load(dir.path()).expect("recordings")
 }
 

@@ -14,7 +14,7 @@ use crate::case::{CaseSet, Topology};
 use crate::place::Fixture;
 use crate::play::{Pace, Player};
 use crate::record::{blank, replace};
-use crate::recording::CASES_FILE;
+use crate::recording::{CASES_FILE, packed, read_lines};
 use crate::runner::place;
 
 /// Pause before each recorded call. By then, real Nacos has applied the previous writes.
@@ -137,13 +137,13 @@ pub async fn keep(file: &Path, reference: &Cluster, version: &str, compat: &Path
     let target = compat.join("cases/naming/generated.toml");
     let earlier = if target.exists() { std::fs::read_to_string(&target)? } else { head().to_owned() };
     let recording = compat.join("recordings").join(version).join(CASES_FILE);
-    let recorded = std::fs::read_to_string(&recording).with_context(|| format!("no {}", recording.display()))?;
+    let recorded = read_lines(&recording)?;
     for case in &set.cases {
         let id = format!("id = {}\n", quoted(&case.id));
         ensure!(!earlier.contains(&id), "case {} is in {} already", case.id, target.display());
     }
-    replace(&target, &format!("{earlier}{cases}"))?;
-    replace(&recording, &format!("{recorded}{lines}"))?;
+    replace(&target, format!("{earlier}{cases}"))?;
+    replace(&recording, packed(&format!("{recorded}{lines}"))?)?;
     Ok(set.cases.len())
 }
 
