@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 use indexmap::IndexMap;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use tandem_results::cases::FIELD;
+use tandem_results::cases::{AUTHENTICATED, FIELD};
 use tandem_results::client_calls;
 use tandem_results::named;
 use tandem_targets::spec::is_first_generation;
@@ -253,6 +253,11 @@ impl Case {
         self.path.starts_with("/v3/console/")
     }
 
+    /// Whether the case needs a server with authentication enabled.
+    pub(super) fn is_authenticated(&self) -> bool {
+        self.tags.iter().any(|tag| tag == AUTHENTICATED)
+    }
+
     /// Whether the request changes nothing.
     pub(super) fn is_read(&self) -> bool {
         matches!(self.method.as_str(), "GET" | "HEAD" | "OPTIONS" | "TRACE")
@@ -449,6 +454,9 @@ impl CaseSet {
     pub fn load_as(compat: &Path, sequence: &str, version: &str) -> Result<Self> {
         let folder = compat.join("cases");
         let mut all = Self::load(&folder.join(sequence))?;
+        if sequence == AUTH {
+            all.cases.iter_mut().for_each(|case| case.tags.push(AUTHENTICATED.to_owned()));
+        }
         if !is_first_generation(version) {
             let later = Later::load(&folder)?;
             all.cases.iter_mut().for_each(|case| later.adapt(case, version));

@@ -39,8 +39,8 @@ pub(crate) fn levels(expected: At<'_>, observed: At<'_>, rules: &Rules) -> Vec<D
     levels_and_fields(expected, observed, rules).0
 }
 
-/// As [`levels`], with the values of what a client would notice.
-pub(crate) fn levels_and_fields(expected: At<'_>, observed: At<'_>, rules: &Rules) -> (Vec<Differs>, Vec<Field>) {
+/// Lists the differences by level, with the values of what a client would notice.
+pub fn levels_and_fields(expected: At<'_>, observed: At<'_>, rules: &Rules) -> (Vec<Differs>, Vec<Field>) {
     let rules = adapted(expected, observed, rules);
     let (a, b) = if rules.compare == Compare::All { bodies(expected, observed, &rules) } else { Default::default() };
     let expected_answers = bare_answers(&rules, expected.answer.status, &a);

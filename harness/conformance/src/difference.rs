@@ -5,10 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use anyhow::Result;
+use regex::Regex;
 use serde::Deserialize;
-use tandem_results::cases::{KNOWN, REFUSED, UNLISTED, has_tag, is_known};
+use tandem_results::cases::{KNOWN, REFUSED, UNLISTED, has_tag};
 use tandem_results::{CaseResult, Level, Listed, Outcome, Translated};
 
 use super::case::{Case, Topology, read_file};
@@ -21,6 +23,12 @@ pub(crate) const FILE: &str = "differences.toml";
 
 /// The row for what need not match a later version: wording, the order of fields, and the headers of an error.
 const WORDING: &str = "N18";
+
+/// The beginning of a text that refers to another row, whose id follows.
+pub const REFERENCE: &str = "As ";
+
+/// A Markdown link, with its words as the first group.
+static LINK: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"\[([^\]]+)\]\([^)\s]+\)").ok());
 
 /// The file. The texts that only its page shows are read by the test that writes the page.
 #[derive(Debug, Default, Deserialize)]
@@ -100,17 +108,37 @@ impl Differences {
         let path = compat.join(FILE);
         let file: File = if path.exists() { read_file(&path)? } else { File::default() };
         let mut found = Self::default();
+        for row in file.sections.iter().flat_map(|section| &section.rows) {
+            let listed = Listed { nacos: row.nacos.clone(), tandem: row.tandem.clone(), stops: row.stops.clone() };
+            found.listed.insert(row.id.clone(), listed);
+        }
         for section in file.sections {
             for row in section.rows {
-                let reason = format!("{}: {}", row.id, row.tandem);
+                let reason = format!("{}: {}", row.id, found.spelled_out(&row.tandem, |other| &other.tandem));
                 let difference =
                     Difference { row: row.id.clone(), kept: section.kept.is_some(), reason: reason.clone() };
                 found.by_case.extend(row.cases.into_iter().map(|case| (case, difference.clone())));
-                found.rows.insert(row.id.clone(), reason);
-                found.listed.insert(row.id, Listed { nacos: row.nacos, tandem: row.tandem, stops: row.stops });
+                found.rows.insert(row.id, reason);
             }
         }
         Ok(found)
+    }
+
+    /// Rewrites a row for a reader who does not have the list: see [`Self::spelled_out`].
+    pub fn spell_out(&self, listed: &mut Listed) {
+        listed.nacos = self.spelled_out(&listed.nacos, |other| &other.nacos);
+        listed.tandem = self.spelled_out(&listed.tandem, |other| &other.tandem);
+    }
+
+    /// A text in which a leading reference such as `As B52` is replaced by the `column` of that row, and each Markdown link
+    /// by its words.
+    fn spelled_out(&self, text: &str, column: impl Fn(&Listed) -> &String) -> String {
+        let reference = text.strip_prefix(REFERENCE).and_then(|rest| {
+            let id = rest.split(|letter: char| !letter.is_ascii_alphanumeric()).next()?;
+            Some(format!("{}{}", column(self.listed.get(id)?), rest.strip_prefix(id)?))
+        });
+        let text = reference.unwrap_or_else(|| text.to_owned());
+        LINK.as_ref().map_or_else(|| text.clone(), |link| link.replace_all(&text, "$1").into_owned())
     }
 
     /// The known shortcoming of a result.
@@ -126,7 +154,7 @@ impl Differences {
         (case, topology, version): (&Case, Topology, &str),
         is_usual: bool,
     ) {
-        if !matches!(result.outcome, Outcome::Pass | Outcome::Fail) || is_known(result) {
+        if !matches!(result.outcome, Outcome::Pass | Outcome::Fail) || has_tag(result, KNOWN) {
             return;
         }
         if result.difference.is_some() {
@@ -153,7 +181,9 @@ impl Differences {
     /// The rows that these results name.
     pub fn named_by(&self, results: &[CaseResult]) -> BTreeMap<String, Listed> {
         let rows = results.iter().filter_map(|result| self.listed.get_key_value(result.difference.as_ref()?));
-        rows.map(|(id, listed)| (id.clone(), listed.clone())).collect()
+        let mut rows: BTreeMap<String, Listed> = rows.map(|(id, listed)| (id.clone(), listed.clone())).collect();
+        rows.values_mut().for_each(|listed| self.spell_out(listed));
+        rows
     }
 
     /// Id of a row with the behaviour of Tandem.
@@ -210,6 +240,18 @@ mod tests {
         assert_eq!(held("lacking", &[(Level::Text, "body")], &[]), (Outcome::Fail, row("N1"), true));
         assert_eq!(held("new", &header, &[REFUSED]), (Outcome::Fail, row(WORDING), false));
         assert_eq!(held("new", &[], &[]), (Outcome::Pass, None, false));
+    }
+
+    #[test]
+    fn the_reason_of_a_case_can_be_read_without_the_list() {
+        let differences = Differences::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat")).unwrap();
+        let result =
+            |(_, it): (&str, &Difference)| CaseResult { difference: Some(it.row.clone()), ..CaseResult::default() };
+        let rows = differences.named_by(&Vec::from_iter(differences.named().map(result)));
+        assert!(rows["L31"].tandem.starts_with("An absent parameter keeps its field, and"), "{:?}", rows["L31"]);
+        let reference = Regex::new(r"\b([Aa]s|as in|of|see) [A-Z]\d+\b|\]\(").unwrap();
+        let texts = rows.values().flat_map(|row| [&row.nacos, &row.tandem]);
+        assert_eq!(Vec::from_iter(texts.filter(|text| reference.is_match(text))), Vec::<&String>::new());
     }
 
     /// Every row must name the cases that refer to it, and the other way round.

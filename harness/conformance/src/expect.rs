@@ -6,8 +6,8 @@ use indexmap::IndexMap;
 use serde::Deserialize;
 use serde_json::Value;
 use tandem_results::Field;
+use tandem_results::refusal::is_failure;
 
-use super::meaning::is_failure;
 use super::raw::BareAnswer;
 
 /// The longest observed value in a result, in characters.

@@ -15,6 +15,8 @@ use std::fmt::Display;
 use serde_json::Value;
 use tandem_results::Field;
 use tandem_results::client_calls::ClientCall;
+use tandem_results::harm::{FAILS_WITH, NO_ANSWER, NO_JSON, OTHER_LENGTH, SUCCEEDS};
+use tandem_results::refusal::is_failure;
 
 use super::normal::MASKED;
 use super::raw::BareAnswer;
@@ -60,10 +62,10 @@ pub(crate) fn differs(
         let (a, b) = (&as_http(a), &as_http(b));
         match (class(a.status), class(b.status)) {
             (2, 2) | (0, 0) => bodies(&readable(&a.body), &readable(&b.body), call, &mut found),
-            (a, b) if a == b || a.min(b) >= 4 => {}
-            (_, 2) => found.add("succeeds where the reference refuses", "status", status(a), status(b)),
-            _ if b.status == 0 => found.add("no answer", "status", status(a), status(b)),
-            _ => found.add(format!("fails with status {}", b.status), "status", status(a), status(b)),
+            (a, b) if a == b => {}
+            (_, 2) => found.add(SUCCEEDS, "status", status(a), status(b)),
+            _ if b.status == 0 => found.add(NO_ANSWER, "status", status(a), status(b)),
+            _ => found.add(format!("{FAILS_WITH}{}", b.status), "status", status(a), status(b)),
         }
     }
     found
@@ -82,15 +84,9 @@ pub(super) fn as_http(answer: &BareAnswer) -> BareAnswer {
     BareAnswer { status: code.unwrap_or(200), body: json.to_owned() }
 }
 
-/// 2 for a success, 3 for a redirection, 4 and above for a failure.
+/// 2 for a success, 3 for a redirection, 4 for a failure.
 fn class(status: u32) -> u32 {
-    // Nacos 2.x sends its code for invalid JSON as the status.
-    if status == 101 { 5 } else { status / 100 }
-}
-
-/// Whether a client takes a status for a failure.
-pub(super) fn is_failure(status: u32) -> bool {
-    class(status) >= 4
+    if is_failure(status) { 4 } else { status / 100 }
 }
 
 fn bodies(expected: &str, observed: &str, call: Option<ClientCall>, found: &mut Noticed) {
@@ -98,7 +94,7 @@ fn bodies(expected: &str, observed: &str, call: Option<ClientCall>, found: &mut 
         (Ok(expected), Ok(observed)) => values("", &expected, &observed, call, found),
         _ if expected.trim() == observed.trim() => {}
         (Ok(Value::Object(_) | Value::Array(_)), Err(_)) => {
-            found.add("text instead of JSON", "", expected, observed);
+            found.add(NO_JSON, "", expected, observed);
         }
         _ => {
             found.add("another text", "", expected, observed);
@@ -134,7 +130,7 @@ fn values(path: &str, expected: &Value, observed: &Value, call: Option<ClientCal
         (Value::Array(expected), Value::Array(observed)) => {
             if expected.len() != observed.len() {
                 found.add(
-                    format!("another number of entries in {name}"),
+                    format!("{OTHER_LENGTH}{name}"),
                     path,
                     unmatched(path, expected, observed, call),
                     unmatched(path, observed, expected, call),

@@ -4,12 +4,12 @@
 //! |---|---|
 //! | takes a text of a response | it uses that text |
 //! | writes a service, configuration, MCP server or agent | it names that in the same namespace, and no other instance |
-//! | writes anything of one part of the server | it reads that part as a whole |
-//! | imports, clones or deletes several configurations | it is about configurations, in the same area |
+//! | writes anything of one part of the server | it reads that part as a whole; for services, in the namespace that it names |
+//! | imports, clones or deletes several configurations | it is about configurations, in the same area, and no later case has published its own |
 //! | changes a switch, or writes what has no name | it is of the same area, and of the same part or a switch |
 //! | changes a switch | it reads the switches |
 //! | writes a namespace | it names that namespace |
-//! | writes a user, role or permission | always |
+//! | writes a user, role or permission | it is about users, or has credentials |
 //! | is in its `needs` | always |
 //!
 //! A read that waits for a timer of the server, such as a health check, counts as a write. The conversations of gRPC clients bring their own data.
@@ -35,6 +35,8 @@ enum Part {
     Configurations,
     Services,
     Ai,
+    Capacities,
+    Database,
     Other,
 }
 
@@ -59,6 +61,10 @@ impl<'a> Subject<'a> {
         namespaces.retain(|namespace| !["", "public"].contains(&namespace.trim()));
         let mut named = names(case);
         named.extend(values(case, &["mcpName", "agentName"]));
+        // Nacos takes a service with an empty name like any other.
+        if case.params.get("serviceName").is_some_and(|name| name.trim().is_empty()) && !case.path.ends_with('s') {
+            named.insert(String::new());
+        }
         let part = Part::of(&case.path);
         let is_wide =
             !values(case, &["search", "export", "exportV2", "import", "clone", "ids", "id", "nid"]).is_empty();
@@ -78,17 +84,37 @@ impl<'a> Subject<'a> {
         let is_of_path = self.case.path == earlier.case.path;
         match earlier.part {
             _ if !earlier.writes() => false,
-            Part::Users => !earlier.case.path.ends_with("login"),
+            Part::Users => {
+                !earlier.case.path.ends_with("login") && (self.part == Part::Users || self.has_credentials())
+            }
             _ if self.case.method == GRPC || earlier.case.method == GRPC => false,
             _ if is_global(earlier.case) => is_of_area || is_of_path && self.case.is_read(),
             Part::Namespaces => self.part == Part::Namespaces || !self.namespaces.is_disjoint(&earlier.namespaces),
             Part::Configurations if self.part == Part::Namespaces => self.case.is_read(),
             part if part != self.part => false,
+            Part::Services if self.lists_own_namespace() => !self.namespaces.is_disjoint(&earlier.namespaces),
             _ if self.is_wide || self.names.is_empty() && self.case.is_read() => true,
-            Part::Other => is_of_area && is_of_path,
+            Part::Other | Part::Capacities | Part::Database => is_of_area && is_of_path,
             _ if earlier.is_wide => is_of_area,
             _ => self.shares_object_with(earlier),
         }
+    }
+
+    /// Whether the request has a token or a password. A `{` begins a taken token, or the JSON of a gRPC client.
+    fn has_credentials(&self) -> bool {
+        ["{", "accessToken", "Authorization", "username"].iter().any(|text| self.request.contains(text))
+    }
+
+    /// Whether the request reads all services of a namespace that it names.
+    fn lists_own_namespace(&self) -> bool {
+        let has_pattern = self.namespaces.iter().any(|namespace| namespace.contains('*'));
+        self.names.is_empty() && self.case.is_read() && !self.namespaces.is_empty() && !has_pattern
+    }
+
+    /// Whether this case replaces the configuration of a later one, whatever an earlier import has left there.
+    fn publishes_object_of(&self, later: &Self) -> bool {
+        let is_publish = self.case.method == "POST" && self.part == Part::Configurations && !self.is_wide;
+        is_publish && !later.is_wide && !later.case.path.contains("history") && self.shares_object_with(later)
     }
 
     fn shares_object_with(&self, other: &Self) -> bool {
@@ -105,6 +131,8 @@ impl Part {
         let parts = [
             ("/auth", Self::Users),
             ("/namespace", Self::Namespaces),
+            ("/cs/capacity", Self::Capacities),
+            ("/cs/ops/d", Self::Database),
             ("/cs/", Self::Configurations),
             ("/ns/", Self::Services),
             ("/ai/", Self::Ai),
@@ -138,7 +166,8 @@ impl<'a> Needs<'a> {
             // A text that is taken depends on the state, and so does a write that others name.
             let is_read_by = |later: &&Subject<'_>| {
                 let has_own_needs = later.case.id == id || !later.case.take.is_empty() || later.is_wide;
-                has_own_needs && later.reads_write_of(candidate)
+                let is_replaced = candidate.is_wide && needed.iter().any(|step| step.publishes_object_of(later));
+                has_own_needs && !is_replaced && later.reads_write_of(candidate)
             };
             if needed.iter().any(|later| is_taken_from(later) || is_named_by(later) || is_read_by(later)) {
                 needed.push(candidate);
@@ -183,6 +212,32 @@ mod tests {
         let of = |id| needs.of(id).iter().map(|case| case.id.as_str()).collect::<Vec<_>>().join(" ");
         assert_eq!(["one", "instances", "services", "new"].map(of), ["a1", "a1 a2", "a1 a2 elsewhere", ""]);
         assert_eq!(of("later"), "new checked");
+    }
+
+    #[test]
+    fn a_case_needs_no_write_that_cannot_change_its_response() {
+        let case = |id: &str, method: &str, path: &str, params: &[(&str, &str)]| Case {
+            method: method.to_owned(),
+            path: format!("/nacos/v1{path}"),
+            params: params.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
+            ..Case::bare(id)
+        };
+        let cases = [
+            case("user", "POST", "/auth/users", &[("username", "u")]),
+            case("named", "POST", "/ns/service", &[("serviceName", "a"), ("namespaceId", "n")]),
+            case("unnamed", "POST", "/ns/service", &[("serviceName", "")]),
+            case("import", "POST", "/cs/configs", &[("import", "true")]),
+            case("publish", "POST", "/cs/configs", &[("dataId", "a")]),
+            case("empty-name", "GET", "/ns/service", &[("serviceName", "")]),
+            case("namespace", "GET", "/ns/service/list", &[("namespaceId", "n")]),
+            case("published", "GET", "/cs/configs", &[("dataId", "a")]),
+            case("imported", "GET", "/cs/configs", &[("dataId", "b")]),
+            case("capacity", "GET", "/cs/capacity", &[("accessToken", "t")]),
+        ];
+        let needs = Needs::among(&Vec::from_iter(&cases));
+        let of = |id| needs.of(id).iter().map(|case| case.id.as_str()).collect::<Vec<_>>().join(" ");
+        let ids = ["empty-name", "namespace", "published", "imported", "capacity"];
+        assert_eq!(ids.map(of), ["unnamed", "named", "publish", "import", "user"]);
     }
 
     #[test]

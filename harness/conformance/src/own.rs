@@ -24,7 +24,7 @@ use super::place::{Fixture, Place};
 use super::play::{Pace, Player};
 use super::recording::Recordings;
 use super::runner::{place, summarised};
-use super::script::Scripts;
+use super::script::{Scripts, Settings};
 use super::session::Outcome as Verdicts;
 use super::verdict::{Expected, Given, Verdict, last_response, open_result};
 
@@ -101,6 +101,8 @@ pub struct OwnSession<'a> {
 struct Played {
     answers: Vec<Given>,
     place: Place,
+    /// The kind of its first node.
+    kind: Option<NodeKind>,
 }
 
 impl OwnSession<'_> {
@@ -149,8 +151,9 @@ impl OwnSession<'_> {
         let place = place(&cluster, fixture);
         let answers = self.answers(&cluster, &place).await;
         verdicts.targets.push(cluster.described());
+        let kind = cluster.nodes.first().map(|node| node.kind);
         cluster.shutdown().await?;
-        Ok(Played { answers, place })
+        Ok(Played { answers, place, kind })
     }
 
     async fn answers(&self, cluster: &Cluster, place: &Place) -> Vec<Given> {
@@ -200,7 +203,9 @@ impl OwnSession<'_> {
             sequence: &Vec::from_iter(&self.cases),
             launched: target.urls().is_none().then_some(&name),
             arguments: format!("{} --as {}", Vec::from_iter(files).join(" "), self.version),
+            settings: Settings::of(played.kind, &self.launch.properties),
             is_for_curl: true,
+            has_user: false,
             level: self.level,
         };
         scripts.add_to(&mut results);

@@ -220,7 +220,7 @@ pub(crate) async fn exchange(
 }
 
 /// Lists for every expression whether it matches the body.
-fn found(expressions: &[String], body: &str) -> String {
+pub fn found(expressions: &[String], body: &str) -> String {
     let line = |expression: &String| {
         // Expressions are validated when the case is read.
         let holds = RegexBuilder::new(expression).multi_line(true).build().is_ok_and(|it| it.is_match(body));

@@ -62,7 +62,7 @@ pub struct Recordings {
 
 /// A recorded answer.
 #[derive(Debug, Clone)]
-pub(crate) struct Recorded {
+pub struct Recorded {
     /// The answer.
     pub answer: Answer,
     /// Addresses and ports of the recorded server.
@@ -200,7 +200,7 @@ impl Recordings {
     }
 
     /// The recorded answer of a case.
-    pub(crate) fn get(&self, id: &str, topology: Topology) -> Option<&Recorded> {
+    pub fn get(&self, id: &str, topology: Topology) -> Option<&Recorded> {
         self.answers.get(&(id.to_owned(), topology))
     }
 

@@ -9,7 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use tandem_results::{CaseResult, Conformance, Level, Outcome};
+use tandem_results::{CaseResult, Conformance, Level, Outcome, deletions};
 use tandem_targets::spec::is_first_generation;
 use tandem_targets::{Cluster, NodeKind};
 use tokio::sync::mpsc;
@@ -21,7 +21,7 @@ use super::logins;
 use super::place::{Fixture, Place};
 use super::play::{Pace, Player, described};
 use super::recording::Recordings;
-use super::script::Scripts;
+use super::script::{Scripts, Settings};
 use super::verdict::{Expected, Given, Verdict};
 
 /// Tags of cases that stop the Raft group of a real cluster permanently (`compat/spec/naming-api.md` §17, 15), and of
@@ -52,8 +52,8 @@ pub struct Options {
     pub informative: BTreeSet<String>,
     /// Ids of cases whose results have both answers even if they pass.
     pub shown: Vec<String>,
-    /// Whether the servers were started with authentication.
-    pub has_logins: bool,
+    /// The properties with which the harness has started the servers. Scripts state them.
+    pub properties: BTreeMap<String, String>,
     /// The differences that get a script.
     pub level: Level,
     /// Time limits that replace the topology's defaults.
@@ -71,7 +71,7 @@ impl Default for Options {
             withheld: Withheld::new(),
             informative: BTreeSet::new(),
             shown: Vec::new(),
-            has_logins: false,
+            properties: BTreeMap::new(),
             level: Level::default(),
             pace: None,
             progress: None,
@@ -143,7 +143,8 @@ pub fn conformance(reference: Option<&Cluster>, recordings: &Recordings, cases: 
 }
 
 /// Adds counts by target and area to the results.
-pub fn summarised(reference: String, cases: Vec<CaseResult>) -> Conformance {
+pub fn summarised(reference: String, mut cases: Vec<CaseResult>) -> Conformance {
+    deletions::tag_reads(&mut cases);
     let conformance = Conformance { reference, cases, ..Conformance::default() };
     Conformance { summary: conformance.counted(), ..conformance }
 }
@@ -220,7 +221,7 @@ impl<'a> Sequence<'a> {
     async fn play(self) -> Vec<CaseResult> {
         let Self { cluster, known, topology, asked, place, pace, recordings, options, mut feed, listeners } = self;
         let (target, mut player) = (cluster.target.as_str(), Player::new(&place, &pace).at(cluster));
-        let has_user = cluster.nodes.iter().any(|node| node.kind == NodeKind::Url && node.access.user().is_some());
+        let has_user = has_user(cluster);
         let beside_later = known.filter(|_| !is_first_generation(&options.version));
         let mut before: HashMap<String, Vec<Answer>> = HashMap::new();
         let mut out = Vec::with_capacity(asked.len());
@@ -300,7 +301,9 @@ fn add_scripts(results: &mut [CaseResult], cluster: &Cluster, asked: &[&Case], o
         sequence: asked,
         launched: (!is_running).then(|| cluster.target.trim_start_matches("3x")),
         arguments,
-        is_for_curl: is_alone && !options.has_logins,
+        settings: Settings::of(cluster.nodes.first().map(|node| node.kind), &options.properties),
+        is_for_curl: is_alone && !has_user(cluster),
+        has_user: has_user(cluster),
         level: options.level,
     };
     scripts.add_to(results);
@@ -313,7 +316,22 @@ fn is_destructive(case: &Case) -> bool {
 /// Gives all cases of an unusable target the same verdict.
 fn refused(cases: &CaseSet, subject: &Cluster, options: &Options, outcome: Outcome, reason: &str) -> Vec<CaseResult> {
     let topology = topology(subject).unwrap_or(Topology::Cluster3);
-    let asked = cases.select(&options.version, topology);
-    let verdict = |case| Verdict { case, topology, target: &subject.target, known: None }.result(outcome, reason);
-    asked.into_iter().filter_map(verdict).collect()
+    unsent(&cases.select(&options.version, topology), topology, &subject.target, outcome, reason)
+}
+
+/// The results of cases that a target does not get.
+pub(super) fn unsent(
+    cases: &[&Case],
+    topology: Topology,
+    target: &str,
+    outcome: Outcome,
+    reason: &str,
+) -> Vec<CaseResult> {
+    let result = |case: &&Case| Verdict { case, topology, target, known: None }.result(outcome, reason);
+    cases.iter().filter_map(result).collect()
+}
+
+/// Whether the harness logs in at a running server.
+fn has_user(cluster: &Cluster) -> bool {
+    cluster.nodes.iter().any(|node| node.kind == NodeKind::Url && node.access.user().is_some())
 }

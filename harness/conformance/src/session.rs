@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use futures::future::{OptionFuture, join_all};
 use tandem_results::cases::FIELD;
-use tandem_results::{CaseResult, ClientRun, Conformance, Level, Skipped, Target};
+use tandem_results::{CaseResult, ClientRun, Conformance, Level, Outcome as Verdict, Skipped, Target};
 use tandem_targets::nacos::is_naming_only;
 use tandem_targets::options::PUSH_DELAY;
 use tandem_targets::reference::FIRST_VERSION;
@@ -26,6 +26,9 @@ use super::runner;
 /// Why a target gets no case for the console's port.
 pub(super) const NO_CONSOLE: &str =
     "the harness knows the console's port only where it chooses it: at processes of Tandem and Nacos 3";
+
+/// Why a target gets no case of a sequence for which it could not be started.
+const NOT_STARTED: &str = "the server did not start";
 
 /// What is skipped when the recordings replace real Nacos. All cases are still judged.
 pub const LIVE_REFERENCE: &str = "conformance against a live reference";
@@ -120,6 +123,13 @@ impl Session {
                     all.add(gathered?);
                 }
             }
+            for (name, cases) in &sequences {
+                for kind in self.subjects.iter().filter(|kind| !self.is_beside_itself(kind)) {
+                    if let Some(reason) = self.why_unasked(name, kind) {
+                        all.results.extend(self.untested(cases, *topology, kind, reason));
+                    }
+                }
+            }
         }
         all.targets.sort_by_key(Target::nacos_release);
         let mut conformance = runner::conformance(None, &recordings, all.results);
@@ -158,7 +168,10 @@ impl Session {
         for (kind, started) in kinds.iter().zip(started) {
             match started {
                 Ok(cluster) => subjects.push(cluster),
-                Err(error) => all.skip(format!("conformance of {kind} ({})", topology.name()), &error),
+                Err(error) => {
+                    all.skip(format!("conformance of {kind} ({})", topology.name()), &error);
+                    all.results.extend(self.untested(cases, topology, kind, NOT_STARTED));
+                }
             }
         }
         let reference = match reference {
@@ -176,8 +189,11 @@ impl Session {
                 all.informative.insert(cluster.target.clone());
             }
         }
-        let mut judged =
-            runner::Options { informative: all.informative.clone(), has_logins: name == AUTH, ..judged.clone() };
+        let mut judged = runner::Options {
+            informative: all.informative.clone(),
+            properties: options.properties.clone(),
+            ..judged.clone()
+        };
         let has_expectations = reference.as_ref().is_none_or(|it| it.has_consoles);
         for cluster in subjects.iter().chain(&reference).filter(|it| !(it.has_consoles && has_expectations)) {
             let of_console = cases.cases.iter().filter(|it| it.is_of_console()).map(|it| (it.id.clone(), NO_CONSOLE));
@@ -197,18 +213,33 @@ impl Session {
         CaseSet { cases: needs::only(&selected, &self.only) }
     }
 
+    /// The results of a subject that does not get these cases.
+    fn untested(&self, cases: &CaseSet, topology: Topology, kind: &Kind, reason: &str) -> Vec<CaseResult> {
+        let target = target_of(kind, topology).to_string();
+        runner::unsent(&cases.select(&self.version, topology), topology, &target, Verdict::Skip, reason)
+    }
+
     /// Whether a subject gets the requests of a sequence.
     fn is_asked(&self, sequence: &str, kind: &Kind) -> bool {
+        !self.is_beside_itself(kind) && self.why_unasked(sequence, kind).is_none()
+    }
+
+    /// Why a subject cannot get the requests of a sequence.
+    fn why_unasked(&self, sequence: &str, kind: &Kind) -> Option<&'static str> {
         let is_without = match (kind, sequence) {
-            (Kind::Nacos(Some(version)), CONFIG) => is_naming_only(version),
+            (Kind::Nacos(Some(version)), CONFIG | AUTH) => is_naming_only(version),
             (Kind::Nacos(_), GRPC) => kind.is_nacos_1(),
-            // With the properties of 1.x, later versions refuse the calls that say whether they are ready.
-            (Kind::Nacos(Some(version)), AUTH) => {
-                is_naming_only(version) || is_first_generation(&self.version) && !kind.is_nacos_1()
-            }
             _ => false,
         };
-        !self.is_beside_itself(kind) && !is_without && (sequence != AUTH || logins::can_be_required(kind))
+        if is_without {
+            return Some("this version of Nacos does not have the feature");
+        }
+        // With the properties of 1.x, later versions refuse the calls that say whether they are ready.
+        let is_later_nacos =
+            matches!(kind, Kind::Nacos(Some(_))) && !kind.is_nacos_1() && is_first_generation(&self.version);
+        let lacks_authentication = sequence == AUTH && (is_later_nacos || !logins::can_be_required(kind));
+        lacks_authentication
+            .then_some("the harness cannot start this server with the authentication that the case needs")
     }
 
     /// Whether a subject is the same version of Nacos as the live reference. Such a subject needs no second server when
@@ -287,14 +318,19 @@ fn without_push_delay(sequence: &str, options: &mut LaunchOptions) {
 /// # Errors
 /// When they cannot be started.
 pub async fn start(kind: &Kind, topology: Topology, options: &LaunchOptions) -> Result<Cluster> {
+    let cluster = launch(&target_of(kind, topology), options).await?;
+    // The recordings come from servers that have been running for a while.
+    cluster.wait_consensus_switch().await?;
+    Ok(cluster)
+}
+
+/// The servers of a kind in a topology. Running servers are one group, however many they are.
+fn target_of(kind: &Kind, topology: Topology) -> TargetSpec {
     let count = match (kind, topology) {
         (Kind::Url(_), _) | (_, Topology::Standalone) => 1,
         (_, Topology::Cluster3) => 3,
     };
-    let cluster = launch(&TargetSpec::of(count, kind.clone()), options).await?;
-    // The recordings come from servers that have been running for a while.
-    cluster.wait_consensus_switch().await?;
-    Ok(cluster)
+    TargetSpec::of(count, kind.clone())
 }
 
 #[derive(Default)]

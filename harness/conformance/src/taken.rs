@@ -20,9 +20,14 @@ impl Taken {
             let found =
                 Regex::new(pattern).ok().and_then(|it| Some(it.captures(&answer.body)?.get(1)?.as_str().into()));
             if let Some(text) = found {
-                self.0.insert(format!("{{{name}}}"), text);
+                self.insert(name, text);
             }
         }
+    }
+
+    /// Has later requests use this text for the placeholder with this name.
+    pub(super) fn insert(&mut self, name: &str, text: String) {
+        self.0.insert(format!("{{{name}}}"), text);
     }
 
     /// The case with taken texts in place; `None` when it names none.

@@ -1,6 +1,8 @@
 //! Compares the answer of a target with the expectation and decides the verdict on a case.
 
 use tandem_results::cases::REFUSED;
+use tandem_results::harm::NO_ANSWER;
+use tandem_results::refusal::is_refusal;
 use tandem_results::{CaseResult, Differs, Level, Outcome};
 use tandem_targets::spec::is_first_generation;
 
@@ -174,7 +176,7 @@ impl Verdict<'_> {
                 (_, reason) => format!("{reason} ({note})"),
             };
         }
-        if expected.answer().is_some_and(|answer| meaning::is_failure(last_response(self.case, answer).status)) {
+        if expected.answer().is_some_and(|answer| is_refusal(&result.endpoint, answer.status, &answer.body)) {
             result.tags.push(REFUSED.to_owned());
         }
         if let (Some(hole), Ok(answer)) = (&self.case.hole, observed) {
@@ -209,7 +211,7 @@ impl Verdict<'_> {
             Ok(answer) => answer,
             Err(error) => {
                 let mut result = self.result(Outcome::Error, error)?;
-                result.differs.push(Differs { level: Level::Meaning, what: "no answer".to_owned() });
+                result.differs.push(Differs { level: Level::Meaning, what: NO_ANSWER.to_owned() });
                 return Some(result);
             }
         };

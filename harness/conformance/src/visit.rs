@@ -1,10 +1,11 @@
 //! The stay of a conformance run at a running server: notes its state first, and puts it back at the end.
 //!
 //! The notes are a file in the harness' cache until the end, so that `tandem clean` can finish the visit of a killed run.
-//! Only items that are new and that a case names are removed: others may use the server meanwhile.
+//! Only items that are new and that a case names are removed: others may use the server meanwhile. Items that a server fails to
+//! delete are noted too, so that a later visit does not take them for the data of its users.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -50,17 +51,15 @@ impl Visit {
     pub async fn begin(nodes: &[Node], cases: &[Case]) -> Result<Self> {
         let (node, file) = place(nodes)?;
         let namespaces = cases.iter().flat_map(confined::namespaces).collect();
-        let items = Guest::at(&node).await.everything(&namespaces).await?;
+        let mut items = Guest::at(&node).await.everything(&namespaces).await?;
         if file.exists() && !items.is_empty() {
             bail!("an earlier run at {0} did not end; run `tandem clean {0}` first", node.artifact);
         }
+        let leftovers = read_leftovers(&file);
+        items.retain(|item| !leftovers.contains(item));
         let names = cases.iter().flat_map(confined::names).collect();
         let notes = Notes { items, switches: switches(&node).await, names, namespaces };
-        let written = file.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| {
-            let new = file.with_extension("new");
-            std::fs::write(&new, serde_json::to_vec(&notes)?).and_then(|()| std::fs::rename(&new, &file))
-        });
-        written.with_context(|| format!("cannot write {}", file.display()))?;
+        write_json(&file, &notes)?;
         Ok(Self { node, notes, file })
     }
 
@@ -105,6 +104,7 @@ impl Visit {
             Ok(now.into_iter().filter(|it| is_named(it) && !items.contains(it)).collect())
         };
         let swept = guest.sweep(made).await?;
+        write_leftovers(&self.file, &swept.left)?;
         restored?;
         std::fs::remove_file(&self.file).with_context(|| format!("cannot remove {}", self.file.display()))?;
         Ok(swept)
@@ -136,6 +136,32 @@ fn place(nodes: &[Node]) -> Result<(Node, PathBuf)> {
     let node = nodes.iter().min_by_key(|it| &it.address).context("a cluster without nodes")?;
     let name: String = node.address.chars().map(|it| if it.is_ascii_alphanumeric() { it } else { '-' }).collect();
     Ok((node.clone(), cache_dir()?.join("visits").join(format!("{name}.json"))))
+}
+
+/// The file with the items that earlier visits could not remove. `notes` is the file with the notes of a visit.
+fn leftovers_file(notes: &Path) -> PathBuf {
+    let cache = notes.ancestors().nth(2).unwrap_or(notes);
+    cache.join("leftovers").join(notes.file_name().unwrap_or_default())
+}
+
+/// Without a readable file, every item counts as the data of a user.
+fn read_leftovers(notes: &Path) -> BTreeSet<Item> {
+    let bytes = std::fs::read(leftovers_file(notes)).unwrap_or_default();
+    serde_json::from_slice(&bytes).unwrap_or_default()
+}
+
+fn write_leftovers(notes: &Path, items: &BTreeSet<Item>) -> Result<()> {
+    let file = leftovers_file(notes);
+    if items.is_empty() && !file.exists() { Ok(()) } else { write_json(&file, items) }
+}
+
+/// Replaces a file atomically.
+fn write_json(file: &Path, value: &impl Serialize) -> Result<()> {
+    let written = file.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| {
+        let new = file.with_extension("new");
+        std::fs::write(&new, serde_json::to_vec(value)?).and_then(|()| std::fs::rename(&new, file))
+    });
+    written.with_context(|| format!("cannot write {}", file.display()))
 }
 
 async fn switches(node: &Node) -> Option<Map<String, Value>> {

@@ -67,7 +67,7 @@ pub(crate) async fn run(args: RecordArgs) -> Result<ExitCode> {
         cluster.shutdown().await?;
         answers
     };
-    let hosts = Hosts { targets: std::slice::from_ref(&args.target), compat: &args.compat, options: &usual };
+    let hosts = Hosts { targets: std::slice::from_ref(&args.target), compat: &args.compat, options: &usual, only: &[] };
     let at_used = if args.all_cases { AtUsed::All } else { AtUsed::Nothing };
     let answers = hosts.guard(at_used, async |_| stop::unless_stopped(&stop, work).await).await?;
     println!("{answers} responses of {} recorded in {}", args.target, out.display());

@@ -5,11 +5,12 @@
 //! time per call is compared as well: other work on the machine changes it little. API cases do not depend on the
 //! machine.
 
-use std::borrow::Cow;
+mod cases;
+
 use std::collections::BTreeMap;
 
 use tandem_results::experiments::load::{PROCESSOR_TIME_OF, SERVERS};
-use tandem_results::{Answer, CaseResult, Fault, Level, Measurement, Outcome, Results};
+use tandem_results::{Measurement, Results};
 
 use super::figures::{self, Group, Standing, variant_words};
 use super::page::{Block, Cell, Tone};
@@ -79,6 +80,8 @@ pub struct Comparison {
     baseline: String,
     /// A line for every case and ratio that moved.
     moved: BTreeMap<Move, Vec<String>>,
+    /// The causes for which cases moved, each with its cases. They stand in a report in place of the lines of these cases.
+    causes: BTreeMap<Move, Vec<String>>,
     /// Number of compared ratios.
     pub ratios_compared: u64,
     /// Why ratios were not compared.
@@ -117,7 +120,7 @@ impl Comparison {
             self.ratios_unjudged.iter().map(|reason| Block::text(&format!("Ratios were not compared: {reason}"))),
         );
         for (kind, lines) in &self.moved {
-            blocks.extend([Block::heading(kind.words().0), Block::lines(lines)]);
+            blocks.extend([Block::heading(kind.words().0), Block::lines(self.causes.get(kind).unwrap_or(lines))]);
         }
         blocks
     }
@@ -141,9 +144,7 @@ pub fn against(new: &Results, old: &Results, tolerance: f64) -> Result<Compariso
     aligned(new, old)?;
     let baseline = format!("{} ({})", old.run.id, old.run.git_commit);
     let mut comparison = Comparison { baseline, ..Comparison::default() };
-    let level = new.conformance.as_ref().map(|conformance| conformance.level).unwrap_or_default();
-    compare_cases(&mut comparison, &judged_cases(new, level), &judged_cases(old, level));
-    compare_cases(&mut comparison, &scenarios(new), &scenarios(old));
+    cases::compare(&mut comparison, new, old);
     compare_ratios(&mut comparison, new, old, tolerance);
     compare_processor_time(&mut comparison, new, old, tolerance);
     Ok(comparison)
@@ -184,96 +185,6 @@ fn aligned(new: &Results, old: &Results) -> Result<(), Unaligned> {
         same("the reference of the API cases", &new.reference, &old.reference)?;
     }
     Ok(())
-}
-
-/// Cases by target and id.
-type Cases<'a> = BTreeMap<(&'a str, &'a str), Cow<'a, CaseResult>>;
-
-fn judged_cases(results: &Results, level: Level) -> Cases<'_> {
-    // Other versions of Nacos are only reported, not judged.
-    let held = |it: &&CaseResult| results.conformance.iter().all(|all| !all.informative.contains(&it.target));
-    let cases = results.conformance.iter().flat_map(|it| &it.cases).filter(held);
-    cases.map(|case| ((case.target.as_str(), case.id.as_str()), at_level(case, level))).collect()
-}
-
-/// A case without the differences that do not count at a level.
-fn at_level(case: &CaseResult, level: Level) -> Cow<'_, CaseResult> {
-    if case.differs.iter().all(|differs| differs.level <= level) {
-        return Cow::Borrowed(case);
-    }
-    let mut seen = case.clone();
-    seen.differs.retain(|differs| differs.level <= level);
-    if seen.differs.is_empty() {
-        (seen.outcome, seen.reason) = (Outcome::Pass, String::new());
-    }
-    Cow::Owned(seen)
-}
-
-/// Fault scenarios as cases: one that held and does not any more is a regression.
-fn scenarios(results: &Results) -> Cases<'_> {
-    let case = |it: &Fault| CaseResult {
-        id: it.scenario.clone(),
-        target: it.target.clone(),
-        endpoint: "fault scenario".to_owned(),
-        outcome: it.outcome,
-        reason: it.violations.first().cloned().unwrap_or_default(),
-        ..CaseResult::default()
-    };
-    results.faults.iter().map(|it| ((it.target.as_str(), it.scenario.as_str()), Cow::Owned(case(it)))).collect()
-}
-
-fn compare_cases(comparison: &mut Comparison, new: &Cases<'_>, old: &Cases<'_>) {
-    for (key, before) in old {
-        let after = new.get(key);
-        let kind = match (before.outcome, after.map(|it| it.outcome)) {
-            (_, None) => Move::Vanished,
-            (Outcome::Pass, Some(Outcome::Kept)) => Move::NowKept,
-            (Outcome::Pass | Outcome::Kept, Some(Outcome::Fail)) => Move::NewlyFailing,
-            (Outcome::Pass | Outcome::Kept, Some(Outcome::Skip | Outcome::Error)) => Move::NoLongerJudged,
-            (Outcome::Pass, Some(Outcome::Pass)) => continue,
-            (_, Some(Outcome::Pass)) => Move::NewlyPassing,
-            (Outcome::Fail, Some(Outcome::Fail | Outcome::Error))
-                if after.is_some_and(|it| is_further_off(before, it)) =>
-            {
-                Move::FurtherOff
-            }
-            _ => continue,
-        };
-        comparison.add(kind, case_line(Some(before), after.map(AsRef::as_ref)));
-    }
-    for (_, after) in new.iter().filter(|(key, _)| !old.contains_key(*key)) {
-        comparison.add(Move::Appeared, case_line(None, Some(after)));
-    }
-}
-
-/// `A017 at 3xtandem (POST /…): pass → fail, reason`.
-fn case_line(before: Option<&CaseResult>, after: Option<&CaseResult>) -> String {
-    let word = |it: Option<&CaseResult>| it.map_or_else(|| "absent".to_owned(), |it| Cell::verdict(it.outcome).text);
-    let Some(case) = after.or(before) else { return String::new() };
-    let line = format!("{} at {} ({}): {} → {}", case.id, case.target, case.endpoint, word(before), word(after));
-    match after {
-        Some(after) if !after.reason.is_empty() => format!("{line}, {}", after.reason),
-        _ => line,
-    }
-}
-
-/// Whether a failed case has a difference that it did not have before, or a more severe status. Old runs did not store
-/// levels, but they have the observed answers.
-fn is_further_off(before: &CaseResult, after: &CaseResult) -> bool {
-    let status = |it: &Option<Answer>| it.as_ref().map(|it| it.status);
-    let is_more_severe = status(&after.observed) != status(&after.expected)
-        && severity(before).zip(severity(after)).is_some_and(|(before, after)| after > before);
-    is_more_severe || !before.differs.is_empty() && after.differs.iter().any(|it| !before.differs.contains(it))
-}
-
-/// 0 for a success or a redirection, 1 for a refused request, 2 for an error of the server; `None` without an answer.
-fn severity(case: &CaseResult) -> Option<u8> {
-    Some(match case.observed.as_ref()?.status {
-        ..400 => 0,
-        500..600 => 2,
-        // Real Nacos also refuses requests with numbers that are no HTTP status, such as 40301.
-        _ => 1,
-    })
 }
 
 /// Value and interval of a figure in both runs.

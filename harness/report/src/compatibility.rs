@@ -1,8 +1,12 @@
-//! Counts the API cases of a run. Every table, sentence, badge and exit code takes its numbers from here.
+//! Counts the API cases of a run. Every table, sentence, badge and exit code takes its numbers from here. They rest on
+//! [`Likeness`], like the verdicts in `results.json` and `junit.xml`.
+
+use std::cmp::Reverse;
 
 use indexmap::IndexSet;
 use tandem_results::cases::{EXPECTATIONS, FIELD, Likeness, PROGRAM, REFUSED, has_tag, is_open};
 use tandem_results::client_calls::{ClientCall, GRPC};
+use tandem_results::harm::{Effect, Harm};
 use tandem_results::{CaseResult, Conformance, Level, Results};
 
 use super::format;
@@ -70,6 +74,11 @@ pub(crate) struct Share {
 }
 
 impl Share {
+    /// The number of those that are not the same.
+    pub(crate) fn differing(self) -> u64 {
+        self.all - self.same
+    }
+
     /// `690 of 857 (80.5 %)`.
     pub(crate) fn words(self) -> String {
         match self.all {
@@ -88,10 +97,13 @@ pub(crate) struct Sum {
     pub(crate) working: Share,
     /// Those that it refuses. A server that refuses everything is the same there too.
     pub(crate) refused: Share,
+    /// The requests that work at the reference, and fail at the server.
+    pub(crate) failing: u64,
     pub(crate) on_purpose: u64,
     pub(crate) known: u64,
     /// With those that got no response.
     pub(crate) unexplained: u64,
+    /// The requests that were not sent, or whose responses are not judged.
     pub(crate) skipped: u64,
 }
 
@@ -107,6 +119,7 @@ impl Sum {
                 Likeness::Same => {}
                 Likeness::Skipped => sum.skipped += 1,
             }
+            sum.failing += u64::from(Effect::of(case, level) == Some(Effect::Fails));
             let share = if has_tag(case, REFUSED) { &mut sum.refused } else { &mut sum.working };
             share.same += u64::from(likeness == Likeness::Same);
             share.all += u64::from(likeness != Likeness::Skipped);
@@ -120,6 +133,15 @@ impl Sum {
 
     pub(crate) fn differing(&self) -> u64 {
         self.on_purpose + self.known + self.unexplained
+    }
+
+    /// The number of differing requests with this effect. The three effects add up to [`Self::differing`].
+    pub(crate) fn with_effect(&self, effect: Effect) -> u64 {
+        match effect {
+            Effect::Fails => self.failing,
+            Effect::Changes => self.working.differing() - self.failing,
+            Effect::Refused => self.refused.differing(),
+        }
     }
 }
 
@@ -140,10 +162,10 @@ pub(crate) fn is_of_clients(case: &CaseResult) -> bool {
     case.area != FIELD && ClientCall::of(&case.endpoint).is_some()
 }
 
-/// Whether a request that works at the reference fails, or gets no response.
-pub(crate) fn has_stopped(case: &CaseResult) -> bool {
-    let is_failure = |what: &str| what.starts_with("fails with status") || what == "no answer";
-    !has_tag(case, REFUSED) && case.differs.iter().any(|differs| is_failure(&differs.what))
+/// The key that sorts the causes of differences: by their harm, then those that official clients notice, then the frequent ones.
+pub(crate) fn urgency(harm: Harm, cases: &[&CaseResult]) -> (Harm, bool, Reverse<usize>) {
+    let reaches_clients = cases.iter().any(|case| is_of_clients(case));
+    (harm.rank(), !reaches_clients, Reverse(cases.len()))
 }
 
 /// The APIs in the order of reports.

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use tandem_results::cases::FIELD;
-use tandem_results::{CaseResult, Conformance, Coverage, Outcome, Random, Results, Tally};
+use tandem_results::cases::{FIELD, Likeness};
+use tandem_results::{CaseResult, Conformance, Coverage, Level, Outcome, Random, Results, Tally};
 
 use super::figures;
 
@@ -16,13 +16,14 @@ pub fn coverage(results: &Results) -> Vec<Coverage> {
 
 /// The counts of one target.
 fn coverage_of(target: &str, conformance: Option<&Conformance>, random: &[Random]) -> Coverage {
+    let level = conformance.map(|it| it.level).unwrap_or_default();
     let cases = conformance.iter().flat_map(|it| &it.cases);
     let cases: Vec<_> = cases.filter(|it| it.target == target && it.outcome != Outcome::Skip).collect();
     let (field_steps, recorded): (Vec<_>, Vec<_>) = cases.into_iter().partition(|it| it.area == FIELD);
     Coverage {
         target: target.to_owned(),
-        recorded: tally(recorded.iter().map(|it| it.outcome)),
-        field: field(&field_steps),
+        recorded: tally(recorded.iter().map(|it| Likeness::of(it, level).outcome())),
+        field: field(&field_steps, level),
         generated: generated(target, random),
     }
 }
@@ -34,12 +35,13 @@ fn tally(outcomes: impl Iterator<Item = Outcome>) -> Tally {
 }
 
 /// Counts field cases. The worst step decides the outcome of a case.
-fn field(steps: &[&CaseResult]) -> Tally {
+fn field(steps: &[&CaseResult], level: Level) -> Tally {
     let mut worst: BTreeMap<&str, Outcome> = BTreeMap::new();
     for step in steps {
-        let outcome = worst.entry(case_of(&step.id)).or_insert(step.outcome);
-        if rank(step.outcome) > rank(*outcome) {
-            *outcome = step.outcome;
+        let of_step = Likeness::of(step, level).outcome();
+        let outcome = worst.entry(case_of(&step.id)).or_insert(of_step);
+        if rank(of_step) > rank(*outcome) {
+            *outcome = of_step;
         }
     }
     tally(worst.into_values())

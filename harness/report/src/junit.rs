@@ -82,16 +82,10 @@ pub(crate) fn junit(results: &Results, renderer: &Renderer) -> anyhow::Result<St
     renderer.render("junit.xml", Document { run: &results.run, reference, suites })
 }
 
-/// JUnit has no verdict for an expected difference. One on purpose passes with a note, and the others are skipped.
+/// JUnit has no verdict for a listed difference, which passes with a note. The differences of another version of Nacos are skipped.
 fn of_case(case: &CaseResult, conformance: &Conformance, is_informative: bool) -> Test {
-    let outcome = match Likeness::of(case, conformance.level) {
-        Likeness::Same => Outcome::Pass,
-        _ if is_informative => Outcome::Skip,
-        Likeness::Unexplained => Outcome::Fail,
-        Likeness::Unknown => Outcome::Error,
-        Likeness::OnPurpose => Outcome::Kept,
-        Likeness::Known | Likeness::Skipped => Outcome::Skip,
-    };
+    let likeness = Likeness::of(case, conformance.level);
+    let outcome = if is_informative && likeness.is_difference() { Outcome::Skip } else { likeness.outcome() };
     let reason = cases::reason(case, conformance);
     let fields: String =
         case.fields.iter().map(|field| format!("{}: {} ≠ {}\n", field.name, field.expected, field.observed)).collect();

@@ -221,6 +221,7 @@ impl Table {
 pub(crate) struct CaseList {
     pub(crate) targets: Vec<String>,
     pub(crate) features: Vec<&'static str>,
+    pub(crate) effects: Vec<&'static str>,
     /// The word and the tone of each likeness.
     pub(crate) words: Vec<Cell>,
     pub(crate) rows: Vec<CaseRow>,
@@ -236,6 +237,8 @@ pub(crate) struct CaseRow {
     pub(crate) feature: &'static str,
     /// For each target, its place in [`CaseList::words`] at each level.
     pub(crate) likeness: Vec<[usize; 3]>,
+    /// For each target, the effect of its difference, at the levels at which it has one.
+    pub(crate) effects: Vec<Option<&'static str>>,
     /// Whether a target differs at the level of the page.
     pub(crate) differs: bool,
 }

@@ -36,7 +36,9 @@ pub fn load(dir: &Path) -> anyhow::Result<Results> {
     let path = if dir.is_file() { dir.to_path_buf() } else { dir.join(RESULTS_FILE) };
     let file = tandem_text::open_unpacked(&path).with_context(|| format!("no results at {}", path.display()))?;
     let text = read_text(file).with_context(|| format!("cannot read {}", path.display()))?;
-    parse(&text).with_context(|| format!("{} is not usable", path.display()))
+    let mut results = parse(&text).with_context(|| format!("{} is not usable", path.display()))?;
+    results.update_released_cases();
+    Ok(results)
 }
 
 fn read_text(source: impl Read) -> anyhow::Result<String> {

@@ -14,8 +14,8 @@ use super::sections::language::Language;
 use super::sections::{self, counts, measurements, requests, upgrade, verdicts};
 use super::{compatibility, conditions, format, headlines};
 
-/// The most kinds of difference for a server, unless all are asked for.
-const CAUSES_MAX: usize = 12;
+/// The most differences of each kind of harm for a server, unless all are asked for.
+const CAUSES_MAX: usize = 3;
 
 /// The end of `tandem compare`: the headline figures, compatibility, every failure and warning. `out` is the folder of the run.
 pub fn brief(results: &Results, out: &Path) -> String {
@@ -84,7 +84,7 @@ fn sums(conformance: &Conformance) -> Vec<Block> {
     servers.iter().flat_map(|server| counts::of_server(server, conformance, conformance.level, "")).collect()
 }
 
-/// The counts of each server, and its most frequent differences or all of them.
+/// The counts of each server, and its most harmful differences or all of them.
 pub fn compatibility_text(results: &Results, is_verbose: bool) -> String {
     let Some(conformance) = &results.conformance else { return String::new() };
     let most = if is_verbose { usize::MAX } else { CAUSES_MAX };
@@ -96,7 +96,7 @@ pub fn compatibility_text(results: &Results, is_verbose: bool) -> String {
         if server.is_informative {
             blocks.extend(upgrade::blocks(&server, conformance, ""));
         } else {
-            blocks.extend(counts::causes(&server, conformance.level, "", most).block());
+            blocks.extend(counts::causes(&server, conformance.level, "", most));
         }
     }
     blocks.extend(verdicts::clients(results).blocks);

@@ -11,8 +11,17 @@ pub const SECURITY: &str = "security";
 /// Start of the areas whose cases are the steps of a program on an official SDK.
 pub const PROGRAM: &str = "client-";
 
-/// Tag of a failed case with a known shortcoming.
+/// Tag of a case that differs, at any level, by a known shortcoming.
 pub const KNOWN: &str = "known-difference";
+
+/// Tag of a case that differs, at any level, exactly as intended.
+pub const INTENDED: &str = "intended-difference";
+
+/// Tag of a case that needs a server with authentication enabled.
+pub const AUTHENTICATED: &str = "authenticated";
+
+/// Tag of a differing read that follows the deletion of what it reads.
+pub const AFTER_DELETION: &str = "after-deletion";
 
 /// Tag of a case that contradicts the list, whatever the level of the comparison.
 pub const UNLISTED: &str = "not-as-listed";
@@ -38,7 +47,7 @@ named! {
         /// It is the same at this level.
         Same = "same",
         /// The request was not sent, or is not judged.
-        Skipped = "skipped",
+        Skipped = "not tested",
     }
 }
 
@@ -47,11 +56,23 @@ impl Likeness {
     pub fn of(case: &CaseResult, level: Level) -> Self {
         match case.outcome {
             Outcome::Skip => Self::Skipped,
-            Outcome::Error if is_open(case, level) => Self::Unknown,
-            _ if is_open(case, level) => Self::Unexplained,
+            Outcome::Error => Self::Unknown,
+            _ if has_tag(case, UNLISTED) => Self::Unexplained,
             _ if case.is_alike(level) => Self::Same,
-            Outcome::Kept => Self::OnPurpose,
-            _ => Self::Known,
+            _ if has_tag(case, KNOWN) => Self::Known,
+            _ if case.outcome == Outcome::Kept || has_tag(case, INTENDED) => Self::OnPurpose,
+            _ => Self::Unexplained,
+        }
+    }
+
+    /// The verdict that `results.json` and `junit.xml` have for this likeness.
+    pub fn outcome(self) -> Outcome {
+        match self {
+            Self::Unexplained => Outcome::Fail,
+            Self::Unknown => Outcome::Error,
+            Self::Known | Self::OnPurpose => Outcome::Kept,
+            Self::Same => Outcome::Pass,
+            Self::Skipped => Outcome::Skip,
         }
     }
 
@@ -61,20 +82,21 @@ impl Likeness {
     }
 }
 
-/// Whether a failed case has a known shortcoming.
-pub fn is_known(case: &CaseResult) -> bool {
-    case.outcome == Outcome::Fail && has_tag(case, KNOWN)
-}
-
 /// Whether a case is unexplained: it differs at this level and no row says so, or it contradicts the list.
 pub fn is_open(case: &CaseResult, level: Level) -> bool {
-    let has_failed = matches!(case.outcome, Outcome::Fail | Outcome::Error);
-    has_failed && (has_tag(case, UNLISTED) || !case.is_alike(level) && !is_known(case))
+    Likeness::of(case, level) < Likeness::Known
 }
 
 /// Whether a case has this tag.
 pub fn has_tag(case: &CaseResult, tag: &str) -> bool {
     case.tags.iter().any(|it| it == tag)
+}
+
+/// Adds a tag that a case does not have yet.
+pub fn add_tag(case: &mut CaseResult, tag: &str) {
+    if !has_tag(case, tag) {
+        case.tags.push(tag.to_owned());
+    }
 }
 
 /// The beginning of the tag that says that a target has a hole, which ends with its number.
@@ -84,7 +106,8 @@ pub fn hole_prefix(target: &str) -> String {
 
 /// The known holes of a target in one line. `None` when none was tried.
 pub fn holes(target: &str, cases: &[CaseResult]) -> Option<String> {
-    let tried = || cases.iter().filter(|case| case.target == target && case.area == SECURITY);
+    let is_tried = |case: &&CaseResult| case.target == target && case.area == SECURITY && case.outcome != Outcome::Skip;
+    let tried = || cases.iter().filter(is_tried);
     tried().next()?;
     let start = hole_prefix(target);
     let mut holes: Vec<&str> =

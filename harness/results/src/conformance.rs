@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Outcome;
+use crate::cases::{INTENDED, KNOWN, Likeness, add_tag, has_tag};
 use crate::named;
 
 /// All conformance cases of a run.
@@ -25,11 +26,23 @@ pub struct Conformance {
     pub listed: BTreeMap<String, Listed>,
     /// One entry per case and target.
     pub cases: Vec<CaseResult>,
-    /// Counts by target, then area.
+    /// The outcomes of the cases, counted by target and then by area.
     pub summary: BTreeMap<String, BTreeMap<String, Counts>>,
 }
 
 impl Conformance {
+    /// Gives each case its verdict at [`Self::level`], and counts the verdicts. The differences and tags of a case stay,
+    /// so it can still be judged at every other level.
+    pub fn settle(&mut self) {
+        for case in &mut self.cases {
+            if case.outcome == Outcome::Kept && !has_tag(case, KNOWN) {
+                add_tag(case, INTENDED);
+            }
+            case.outcome = Likeness::of(case, self.level).outcome();
+        }
+        self.summary = self.counted();
+    }
+
     /// Keeps these cases, and counts them again.
     pub fn retain(&mut self, is_kept: impl Fn(&CaseResult) -> bool) {
         self.cases.retain(is_kept);
@@ -72,14 +85,14 @@ pub struct Translated {
 /// Counts of outcomes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Counts {
-    /// Cases that matched.
+    /// Cases with the same response, at the level of the run.
     pub pass: u32,
-    /// Cases that differed.
+    /// Cases with a difference that nothing explains.
     pub fail: u32,
-    /// Cases that differ on purpose, as said.
+    /// Cases with a listed difference: an intended one, or a known shortcoming.
     #[serde(default)]
     pub kept: u32,
-    /// Cases that were not tried.
+    /// Cases that were not tested.
     pub skip: u32,
     /// Cases that could not be judged.
     pub error: u32,
@@ -211,7 +224,7 @@ pub struct CaseResult {
     pub group: String,
     /// The target as written on the command line.
     pub target: String,
-    /// The verdict.
+    /// The verdict at the level of the run. Results up to 0.3.0 have that of the level `wire`.
     pub outcome: Outcome,
     /// Tags of the case: `ephemeral`, `quirk`, `persistent`, `mutates-global`, `known-difference`, …
     #[serde(default)]
@@ -219,7 +232,8 @@ pub struct CaseResult {
     /// Row of `compat/DIFFERENCES.md` that the case is in at this target; also when the difference does not hold.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub difference: Option<String>,
-    /// Why it failed, was skipped or could not be judged, or what is kept; empty on a pass.
+    /// Why it failed, was skipped or could not be judged, or what is kept. A pass has a reason where it differs beyond the level
+    /// of the run.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
     /// Every way in which the answer is not the reference's, also where that is on purpose; empty where answers were not
@@ -234,10 +248,10 @@ pub struct CaseResult {
     pub script: String,
     /// The request line and what was sent with it.
     pub request: String,
-    /// What the reference answered; absent on a pass to keep the file small.
+    /// What the reference answered; absent where both answers are equal, to keep the file small.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expected: Option<Answer>,
-    /// What the target answered; absent on a pass.
+    /// What the target answered; absent where both answers are equal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed: Option<Answer>,
 }
@@ -250,8 +264,10 @@ impl CaseResult {
 
     /// Whether the answer is the reference's, looked at that closely.
     pub fn is_alike(&self, level: Level) -> bool {
-        let is_compared = !self.differs.is_empty();
-        self.outcome == Outcome::Pass || is_compared && self.differs.iter().all(|it| it.level > level)
+        if self.differs.is_empty() {
+            return self.outcome == Outcome::Pass;
+        }
+        self.differs.iter().all(|it| it.level > level)
     }
 }
 

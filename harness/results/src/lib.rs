@@ -5,7 +5,7 @@
 //! says otherwise.
 //!
 //! - [`experiments`]: their names and texts; [`rows`], [`ratios`], [`stats`]: from observations to measurements
-//! - [`cases`], [`client_calls`]: what the verdict on an API case means
+//! - [`cases`], [`client_calls`], [`refusal`], [`harm`]: what the verdict on an API case means
 //! - [`history`]: the events of a fault scenario; [`host`]: the machine and its load
 
 use schemars::JsonSchema;
@@ -14,15 +14,19 @@ use serde::{Deserialize, Serialize};
 pub mod cases;
 pub mod client_calls;
 mod conformance;
+pub mod deletions;
 mod examination;
 pub mod experiments;
 mod fault;
+pub mod harm;
 pub mod history;
 pub mod host;
 mod measurement;
 mod named;
 mod observation;
 pub mod ratios;
+pub mod refusal;
+mod released_cases;
 mod rename;
 pub mod rows;
 mod shell;

@@ -4,9 +4,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
+use tandem_conformance::difference::{Differences, REFERENCE};
 use tandem_report as report;
 use tandem_results::{Outcome, Results};
 
+use crate::compat;
 use crate::run::{exit_code, pass_if};
 
 /// Render recorded runs again. With a baseline, also list what changed.
@@ -91,7 +93,8 @@ struct Run {
 fn read(args: &Args) -> anyhow::Result<Vec<Run>> {
     let old = args.against.as_deref().map(report::load).transpose().context("the baseline cannot be used")?;
     let read = |dir: &PathBuf| {
-        let results = report::load(dir)?;
+        let mut results = report::load(dir)?;
+        spell_out_reasons(&mut results)?;
         let comparison = old.as_ref().map(|old| report::against(&results, old, args.tolerance)).transpose()?;
         // A file may be named instead of its folder.
         let dir = if dir.is_file() { dir.parent().unwrap_or(dir).to_path_buf() } else { dir.clone() };
@@ -100,8 +103,19 @@ fn read(args: &Args) -> anyhow::Result<Vec<Run>> {
     args.dirs.iter().map(read).collect()
 }
 
+/// Replaces a reason such as `As B52`, which the results of 0.3.0 have without that row, by the text of this program's list.
+fn spell_out_reasons(results: &mut Results) -> anyhow::Result<()> {
+    let rows = results.conformance.iter_mut().flat_map(|conformance| conformance.listed.values_mut());
+    for row in rows.filter(|row| row.nacos.starts_with(REFERENCE) || row.tandem.starts_with(REFERENCE)) {
+        Differences::load(&compat::folder(None)?)?.spell_out(row);
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
+    use tandem_results::Listed;
+
     use super::*;
 
     fn sample() -> Results {
@@ -119,6 +133,17 @@ mod tests {
             tolerance: 0.1,
         };
         format!("{:?}", run(&args).unwrap_or(exit_code(Outcome::Error)))
+    }
+
+    #[test]
+    fn a_stored_reason_that_refers_to_another_row_gets_its_text() {
+        let mut results = sample();
+        let row = Listed { nacos: "As B52, also here".to_owned(), tandem: "As B52".to_owned(), stops: None };
+        results.conformance.get_or_insert_default().listed.insert("L31".to_owned(), row);
+        spell_out_reasons(&mut results).unwrap();
+        let row = &results.conformance.unwrap().listed["L31"];
+        assert!(row.nacos.starts_with("An update resets") && row.nacos.ends_with(", also here"), "{row:?}");
+        assert!(row.tandem.starts_with("An absent parameter keeps its field"), "{row:?}");
     }
 
     #[test]

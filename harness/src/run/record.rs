@@ -130,8 +130,9 @@ impl Record {
         }
     }
 
-    /// Adds the byte-for-byte cases.
-    pub fn conformance(&mut self, conformance: Conformance, skipped: Vec<Skipped>) {
+    /// Adds the API cases, with their verdicts at the level of the run.
+    pub fn conformance(&mut self, mut conformance: Conformance, skipped: Vec<Skipped>) {
+        conformance.settle();
         self.found.conformance = Some(conformance);
         self.found.skipped.extend(skipped);
     }

@@ -5,8 +5,9 @@ use std::process::Output;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use tandem::results::Outcome;
+use tandem::results::{Counts, Outcome};
 use tandem_targets::launch;
+use tandem_test_support::process::async_listener;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
@@ -23,6 +24,7 @@ fn cases_of_guide() -> &'static str {
 async fn conform(folder: &Path, arguments: &str) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tandem"));
     command.arg("conform").args(arguments.split(' ')).args(["--out", "out"]).current_dir(folder);
+    command.env("TANDEM_CACHE", folder);
     let Output { status, stdout, stderr } = command.kill_on_drop(true).output().await.unwrap();
     (status.code(), String::from_utf8([stdout, stderr].concat()).unwrap())
 }
@@ -83,4 +85,56 @@ async fn a_case_is_sent_with_what_it_needs_and_its_script_shows_the_same() {
         .unwrap();
     let shown = String::from_utf8(shown.stdout).unwrap();
     assert_eq!(shown.matches("HTTP/1.1 200").count(), 4, "{}\n{shown}", case.script);
+}
+
+/// A proxy that acknowledges the deletion of a configuration without passing it on, and its address.
+fn never_deleting(node: String) -> (String, AbortOnDropHandle<()>) {
+    let listener = async_listener();
+    let address = listener.local_addr().unwrap().to_string();
+    let relay = async |mut client: TcpStream, node: String| {
+        let (mut node, mut request, mut response) = (TcpStream::connect(node).await?, [0; 4096], [0; 4096]);
+        loop {
+            tokio::select! {
+                length = client.read(&mut request) => match &request[..length?] {
+                    [] => return std::io::Result::Ok(()),
+                    bytes if bytes.starts_with(b"DELETE /nacos/v1/cs/configs") => {
+                        client.write_all(b"HTTP/1.1 200 \r\nContent-Length: 4\r\n\r\ntrue").await?;
+                    }
+                    bytes => node.write_all(bytes).await?,
+                },
+                length = node.read(&mut response) => match &response[..length?] {
+                    [] => return Ok(()),
+                    bytes => client.write_all(bytes).await?,
+                },
+            }
+        }
+    };
+    let serving = tokio::spawn(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            tokio::spawn(relay(client, node.clone()));
+        }
+    });
+    (address, AbortOnDropHandle::new(serving))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_deletion_is_reported_also_when_an_earlier_run_has_left_its_data() {
+    let server = launch(&"tandem".parse().unwrap(), &options()).await.unwrap();
+    let (folder, (proxy, _serving)) = (tempfile::tempdir().unwrap(), never_deleting(server.nodes[0].address.clone()));
+    for _ in 0..2 {
+        let (code, said) =
+            conform(folder.path(), &format!("http://{proxy} --recordings-only --case get-after-del")).await;
+        assert!(code == Some(1) && said.contains("(lost deletion)"), "{said}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_server_has_the_cases_with_authentication_as_not_tested() {
+    let (server, folder) =
+        (launch(&"tandem".parse().unwrap(), &options()).await.unwrap(), tempfile::tempdir().unwrap());
+    let (code, said) =
+        conform(folder.path(), &format!("mine={} --recordings-only --case S13.4", server.nodes[0].base_url())).await;
+    assert!(code == Some(2) && said.contains("cannot start this server with the authentication"), "{said}");
+    let summary = results_in(&folder.path().join("out")).conformance.unwrap().summary;
+    assert_eq!(summary["mine"]["security"], Counts { skip: 1, ..Counts::default() });
 }

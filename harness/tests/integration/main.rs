@@ -17,6 +17,7 @@ mod official_clients;
 mod rehearse;
 mod released;
 mod running;
+mod scripts;
 mod tandem_cluster;
 mod verify;
 #[path = "../common/verifying.rs"]

@@ -111,6 +111,8 @@ fn noticed(mut result: CaseResult, observed: &Given) -> CaseResult {
     if result.outcome == Outcome::Fail && works(observed) {
         result.outcome = Outcome::Pass;
         result.reason.clear();
+        result.differs.clear();
+        result.fields.clear();
     }
     result
 }

@@ -12,7 +12,8 @@ use tandem_conformance::play::Pace;
 use tandem_conformance::recording::Recordings;
 use tandem_conformance::runner;
 use tandem_report as report;
-use tandem_results::{CaseResult, Conformance, Level, Outcome, Results};
+use tandem_results::cases::Likeness;
+use tandem_results::{CaseResult, Conformance, Level, Results};
 use tandem_targets::Cluster;
 use tandem_targets::reference::FIRST_VERSION;
 
@@ -81,7 +82,7 @@ fn results(subject: &Cluster, played: &[CaseResult], recordings: &Recordings) ->
 fn judged(run: &Results, baseline: &Results, expectations: &Expectations) -> Result<Vec<Complaint>> {
     let mut complaints = Vec::new();
     let cases = run.conformance.iter().flat_map(|it| &it.cases);
-    let wrong: Vec<_> = cases.filter(|it| matches!(it.outcome, Outcome::Fail | Outcome::Error)).collect();
+    let wrong: Vec<_> = cases.filter(|it| Likeness::of(it, Level::Wire) < Likeness::OnPurpose).collect();
     let level = Level::ALL.into_iter().find(|level| wrong.iter().any(|it| !it.is_alike(*level)));
     if let (Some(level), Some(case)) = (level, wrong.first()) {
         let says = format!("{}: {}", case.id, case.reason);

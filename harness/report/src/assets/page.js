@@ -4,6 +4,8 @@
 const LEVELS = ["meaning", "text", "wire"];
 /** The place of "same" among the words of likeness. Those before it are differences. */
 const SAME = 4;
+/** The place of "not tested". */
+const UNTESTED = 5;
 
 /** @type {NodeListOf<HTMLInputElement | HTMLSelectElement>} */
 const controls = document.querySelectorAll("[data-key]");
@@ -40,18 +42,22 @@ function level() {
 function filterCases(table) {
   const words = document.querySelectorAll(".likeness li");
   const targets = Array.from(table.rows[0].cells, (cell) => cell.textContent).slice(2);
-  const [fails, passes] = [targets.indexOf(chosen("fails")), targets.indexOf(chosen("passes"))];
+  const [fails, passes, untested] = ["fails", "passes", "untested"].map((key) => targets.indexOf(chosen(key)));
   const texts = chosen("text").toLowerCase().split(/\s+/);
   const [at, feature, showsAll] = [level(), chosen("feature"), chosen("show") === "all"];
+  const effect = chosen("effect");
   let count = 0;
   for (const row of table.tBodies[0].rows) {
     const cells = Array.from(row.cells).slice(2);
     const places = cells.map((cell) => Number(cell.dataset.is?.[at]));
     const text = `${row.cells[0].textContent} ${row.cells[1].textContent}`.toLowerCase();
-    const isWanted = showsAll || passes >= 0 || places.some((place) => place < SAME);
+    const isWanted = showsAll || passes >= 0 || untested >= 0 || places.some((place) => place < SAME);
     const fitsTargets = (fails < 0 || places[fails] < SAME) && (passes < 0 || places[passes] === SAME);
     const fitsSubject = (!feature || row.dataset.feature === feature) && texts.every((word) => text.includes(word));
-    row.hidden = !(isWanted && fitsTargets && fitsSubject);
+    const fitsUntested = untested < 0 || places[untested] === UNTESTED;
+    const differing = cells.filter((_, column) => places[column] < SAME && (fails < 0 || column === fails));
+    const fitsEffect = !effect || differing.some((cell) => cell.dataset.effect === effect);
+    row.hidden = !(isWanted && fitsTargets && fitsUntested && fitsEffect && fitsSubject);
     if (row.hidden) continue;
     count += 1;
     cells.forEach((cell, column) => {
@@ -81,6 +87,8 @@ function choose(control) {
 }
 
 for (const control of controls) control.addEventListener("input", () => choose(control));
+// Back and Forward between the links of one page change the URL without loading the page again.
+window.addEventListener("popstate", show);
 for (const form of document.forms) {
   form.addEventListener("submit", (event) => event.preventDefault());
   form.hidden = false;

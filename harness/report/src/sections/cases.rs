@@ -2,19 +2,20 @@
 
 use indexmap::IndexMap;
 use tandem_results::cases::{Likeness, UNLISTED, has_tag};
+use tandem_results::harm::{self, Cause, Effect, Harm};
 use tandem_results::{CaseResult, Conformance, Level};
 
 use crate::compatibility::{self, Server};
 use crate::difference::{self, Marked};
 use crate::feature::Feature;
 use crate::format;
-use crate::page::{Block, CaseList, CaseRow, Cell, Section, Table, Tone, anchor};
+use crate::page::{Block, CaseList, CaseRow, Cell, Section, Table, Tone, anchor, filter};
 
 /// The list takes at most so much of a page. Cases that differ come first.
 const LIST_BYTES_MAX: usize = 1_300_000;
 /// What a row takes besides its texts, and what each target adds.
 const ROW_BYTES: usize = 110;
-const TARGET_BYTES: usize = 45;
+const TARGET_BYTES: usize = 65;
 /// The longest request in the list, and in a panel, in characters.
 const LISTED_CHARS: usize = 110;
 const SHOWN_CHARS: usize = 2000;
@@ -22,6 +23,21 @@ const SHOWN_CHARS: usize = 2000;
 /// The link to the panel of a case.
 pub(crate) fn link(id: &str) -> String {
     format!("#{}", anchor("case", id))
+}
+
+/// The link to the requests of a target that differ in meaning with this effect.
+pub(crate) fn with_effect(target: &str, effect: Effect) -> String {
+    filter(&[("level", Level::Meaning.name()), ("fails", target), ("effect", effect.name())])
+}
+
+/// The link to the requests that were not tested at a target.
+pub(crate) fn untested(target: &str) -> String {
+    filter(&[("untested", target)])
+}
+
+/// The key that sorts cases by how easy their scripts are to read. `curl` comes before the harness.
+pub(crate) fn script_length(case: &CaseResult) -> (bool, usize) {
+    (!case.script.contains("curl "), case.script.lines().count())
 }
 
 /// The results of one case, by the position of their server.
@@ -36,9 +52,7 @@ pub(crate) fn section(conformance: &Conformance) -> Section {
             results.splice(position..=position, [Some(*case)]);
         }
     }
-    by_id.sort_by_cached_key(|_, results| {
-        results.iter().flatten().map(|case| Likeness::of(case, conformance.level)).min()
-    });
+    by_id.sort_by_cached_key(|_, results| results.iter().flatten().map(|case| position(case, conformance.level)).min());
     let mut bytes = 0;
     let fits = |row: &CaseRow| {
         let texts =
@@ -62,6 +76,13 @@ pub(crate) fn section(conformance: &Conformance) -> Section {
     Section::new("cases", "Cases", blocks)
 }
 
+/// The key that sorts the list: differences by their likeness and harm, then what was not tested, then all others.
+fn position(case: &CaseResult, level: Level) -> (bool, Likeness, Harm) {
+    let likeness = Likeness::of(case, level);
+    let harm = harm::findings(case).first().map_or(Harm::Minor, |finding| finding.harm);
+    (likeness == Likeness::Same, likeness, harm)
+}
+
 fn differs_somehow(case: &CaseResult) -> bool {
     Likeness::of(case, Level::Wire).is_difference()
 }
@@ -71,13 +92,10 @@ fn has_panel(results: &Results<'_>) -> bool {
 }
 
 fn list(servers: &[Server<'_>], rows: Vec<CaseRow>) -> CaseList {
-    let is_held = servers.iter().any(|server| !server.is_informative);
-    let word = |likeness| {
-        if is_held || likeness != Likeness::Unexplained { word(likeness) } else { word(likeness).tone(Tone::Chosen) }
-    };
     CaseList {
         targets: servers.iter().map(|server| format::one_line(server.target, 200)).collect(),
         features: Feature::ALL.map(Feature::name).into(),
+        effects: Effect::ALL.map(Effect::name).into(),
         words: Likeness::ALL.map(word).into(),
         rows,
     }
@@ -108,6 +126,7 @@ fn row(results: &Results<'_>, level: Level) -> Option<CaseRow> {
         request: format::beginning(&request, LISTED_CHARS),
         feature: Feature::of(first).name(),
         likeness: results.iter().map(|case| Level::ALL.map(|level| at(*case, level) as usize)).collect(),
+        effects: results.iter().map(|case| Effect::of((*case)?, Level::Wire).map(Effect::name)).collect(),
         differs: results.iter().any(|case| at(*case, level).is_difference()),
     })
 }
@@ -133,7 +152,7 @@ fn at_target(case: &CaseResult, conformance: &Conformance) -> Vec<Block> {
     blocks.extend(fields.block());
     if !case.script.is_empty() {
         blocks.extend([
-            Block::note("This script shows it at a fresh server, which its argument names:"),
+            Block::note("This script shows it at a fresh server. Its argument is the URL of that server:"),
             Block::Code(case.script.clone()),
         ]);
     }
@@ -165,10 +184,11 @@ pub(crate) fn reason(case: &CaseResult, conformance: &Conformance) -> String {
     let Some(level) = case.differs.iter().map(|differs| differs.level).min().filter(|_| case.observed.is_some()) else {
         return case.reason.clone();
     };
-    let at_level = case.differs.iter().filter(|differs| differs.level == level);
-    let what = at_level.map(|differs| differs.what.as_str()).collect::<Vec<_>>().join("; ");
+    let causes = Cause::all_of(case, level);
+    let harm = causes.first().map_or(Harm::Minor, |worst| worst.harm).name();
+    let what = Vec::from_iter(causes.into_iter().map(|cause| cause.what)).join("; ");
     let seen = match level {
-        Level::Meaning => format!("A client would notice: {what}."),
+        Level::Meaning => format!("A client would notice: {what} ({harm})."),
         Level::Text => format!("A client would notice nothing. The text differs: {what}."),
         Level::Wire => format!("A client would notice nothing. The wire differs: {what}."),
     };

@@ -1,8 +1,9 @@
-//! How compatible each server is: its counts by API and by area, and its most frequent differences.
+//! How compatible each server is: its counts by API and by area, and its most harmful differences.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tandem_results::cases::{self, Likeness};
+use tandem_results::harm::{Cause, Effect, Harm};
 use tandem_results::{CaseResult, Conformance, Level};
 
 use super::{cases as case_list, upgrade};
@@ -10,8 +11,8 @@ use crate::compatibility::{self, APIS, Server, Sum};
 use crate::format;
 use crate::page::{Block, Cell, Section, Table, Tone, filter};
 
-/// The most frequent differences that a page lists for a server.
-pub(crate) const CAUSES_MAX: usize = 20;
+/// The most differences of each kind of harm that a page lists for a server.
+pub(crate) const CAUSES_MAX: usize = 8;
 
 pub(crate) const LEVELS: &str = "A response is the same in meaning if a client would notice no difference, in text if status and body \
     match to the byte, and on the wire if headers and framing do too. A server that refuses everything is the same where the \
@@ -46,13 +47,14 @@ fn whole(server: &Server<'_>, conformance: &Conformance, level: Level, page: &st
     blocks.push(Block::folded("By area", Vec::from_iter(by_area.block())));
     if server.is_informative {
         blocks.extend(upgrade::blocks(server, conformance, page).into_iter().filter(|_| level == Level::Meaning));
-    } else if let Some(causes) = causes(server, level, page, CAUSES_MAX).block() {
-        blocks.push(Block::folded("What to mend first", vec![causes]));
+    } else {
+        let causes = causes(server, level, page, CAUSES_MAX);
+        blocks.extend((!causes.is_empty()).then(|| Block::folded("What to mend first", causes)));
     }
     blocks
 }
 
-/// A heading, the sums in two sentences, and a row for each API.
+/// A heading, the sums in sentences, and a row for each API.
 pub(crate) fn of_server(server: &Server<'_>, conformance: &Conformance, level: Level, page: &str) -> Vec<Block> {
     let reference = compatibility::reference_name(conformance);
     let measure = if level == Level::Meaning { String::new() } else { format!(", at the level {}", level.name()) };
@@ -76,6 +78,11 @@ pub(crate) fn of_server(server: &Server<'_>, conformance: &Conformance, level: L
     blocks.push(Block::Text(
         Cell::new(format!("Differences in {differing} of {tried}: {kinds}.")).link(format!("{page}{link}")),
     ));
+    blocks.extend(effects(&sum, &reference).map(|sentence| Block::text(&sentence)));
+    if sum.skipped > 0 {
+        let sentence = format!("Not tested: {}.", format::plural(sum.skipped, "further request", "further requests"));
+        blocks.push(Block::Text(Cell::new(sentence).link(format!("{page}{}", case_list::untested(server.target)))));
+    }
     let mut by_api = table("API", server);
     for api in APIS {
         let sum = server.sum(level, |case| compatibility::api(case) == api);
@@ -85,11 +92,21 @@ pub(crate) fn of_server(server: &Server<'_>, conformance: &Conformance, level: L
     blocks
 }
 
+/// The differing requests by their effect.
+fn effects(sum: &Sum, reference: &str) -> Option<String> {
+    let [fails, changes, refused] = Effect::ALL.map(|effect| format::count(sum.with_effect(effect)));
+    (sum.differing() > 0).then(|| {
+        format!(
+            "Of these, {fails} fail, {changes} succeed with another response, and {refused} are refused by {reference}."
+        )
+    })
+}
+
 fn table(subject: &str, server: &Server<'_>) -> Table {
     let open = if server.is_informative { "changed" } else { "unexplained" };
     Table::new(
         &[subject],
-        &["same, where it works", "same, where it is refused", "on purpose", "known", open, "skipped"],
+        &["same, where it works", "same, where it is refused", "on purpose", "known", open, "not tested"],
     )
 }
 
@@ -106,37 +123,38 @@ fn row(name: &str, sum: &Sum, server: &Server<'_>) -> Vec<Cell> {
     ]
 }
 
-/// One kind of difference at one endpoint.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Cause<'a> {
-    level: Level,
-    /// Empty beyond the meaning: a header has one cause at all endpoints.
-    endpoint: &'a str,
-    what: &'a str,
-}
-
-/// The differences that are not on purpose. Those that official clients notice come first, and then the frequent ones.
-pub(crate) fn causes(server: &Server<'_>, level: Level, page: &str, most: usize) -> Table {
-    let mut by_cause: BTreeMap<Cause<'_>, Vec<&CaseResult>> = BTreeMap::new();
+/// The differences that are not on purpose, the most harmful first. Within a rank, those that official clients notice come
+/// first, and then the frequent ones. Each kind of harm has at most `most` rows, so that no kind hides the next.
+pub(crate) fn causes(server: &Server<'_>, level: Level, page: &str, most: usize) -> Vec<Block> {
+    let mut by_cause: BTreeMap<(Cause, &str), Vec<&CaseResult>> = BTreeMap::new();
     for case in server.cases.iter().filter(|case| Likeness::of(case, level) < Likeness::OnPurpose) {
-        for differs in case.differs.iter().filter(|differs| differs.level <= level) {
-            let endpoint = if differs.level == Level::Meaning { case.endpoint.as_str() } else { "" };
-            by_cause.entry(Cause { level: differs.level, endpoint, what: &differs.what }).or_default().push(case);
+        for cause in Cause::all_of(case, level) {
+            // A header has one cause at all endpoints.
+            let endpoint = if cause.level == Level::Meaning { case.endpoint.as_str() } else { "any" };
+            by_cause.entry((cause, endpoint)).or_default().push(case);
         }
     }
-    let hurts_clients =
-        |case: &&CaseResult| compatibility::is_of_clients(case) && !cases::has_tag(case, cases::REFUSED);
     let mut causes = Vec::from_iter(by_cause);
-    causes.sort_by_key(|(cause, cases)| (cause.level, !cases.iter().any(hurts_clients), usize::MAX - cases.len()));
-    let mut table = Table::new(&["Endpoint", "What differs", "Shortest example"], &["Requests"]);
-    for (cause, cases) in causes.into_iter().take(most) {
-        let Some(example) = cases.iter().min_by_key(|case| case.script.lines().count()) else { continue };
+    causes.sort_by_key(|((cause, _), cases)| (cause.level, compatibility::urgency(cause.harm, cases)));
+    let mut table = Table::new(&["Harm", "Endpoint", "What differs", "Shortest example"], &["Requests"]);
+    let mut shown: BTreeMap<(Level, Harm), usize> = BTreeMap::new();
+    for ((cause, endpoint), cases) in &causes {
+        let of_kind = shown.entry((cause.level, cause.harm)).or_default();
+        *of_kind += 1;
+        let example = cases.iter().min_by_key(|case| case_list::script_length(case));
+        let Some(example) = example.filter(|_| *of_kind <= most) else { continue };
         table.rows.push(vec![
-            Cell::new(if cause.endpoint.is_empty() { "any" } else { cause.endpoint }),
-            Cell::new(cause.what),
+            Cell::new(cause.harm.name()),
+            Cell::new(endpoint),
+            Cell::new(&cause.what),
             Cell::new(&example.id).link(format!("{page}{}", case_list::link(&example.id))),
             Cell::count(cases.len() as u64),
         ]);
     }
-    table
+    let omitted = (causes.len() - table.rows.len()) as u64;
+    let note = format!(
+        "The table leaves out {}. `tandem conform --verbose` prints all.",
+        format::plural(omitted, "further cause", "further causes")
+    );
+    table.block().into_iter().chain((omitted > 0).then(|| Block::note(&note))).collect()
 }

@@ -1,13 +1,15 @@
 //! What a run did not test.
 
-use indexmap::IndexSet;
-use tandem_results::{Level, NOT_PLANNED};
+use indexmap::{IndexMap, IndexSet};
+use tandem_results::{Conformance, Level, NOT_PLANNED, Outcome};
 
 use super::decision::Question;
 use super::language::{Language, say};
-use crate::compatibility;
+use super::{cases, features};
+use crate::compatibility::{self, Server};
 use crate::feature::Feature;
 use crate::figures::Group;
+use crate::format;
 use crate::page::Cell;
 
 /// A sentence for each gap, with the way to close it.
@@ -44,26 +46,12 @@ pub(super) fn of(question: &Question<'_>, groups: &[Group], language: Language) 
     };
     add(faults, "tandem fault --list");
     if let Some((server, conformance)) = question.server.as_ref().zip(results.conformance.as_ref()) {
-        let is_untested =
-            |feature: &Feature| server.sum(Level::Meaning, |case| Feature::of(case) == *feature).tried() == 0;
-        let untested: Vec<&str> =
-            Feature::ALL.into_iter().filter(is_untested).map(|feature| language.feature(feature)).collect();
-        let is_before_3 = compatibility::version(conformance).is_some_and(|version| !version.starts_with('3'));
-        if !untested.is_empty() {
-            let features = language.list(&untested);
-            let remedy = if is_before_3 { "tandem conform --as 3.1.0" } else { "" };
-            add(
-                say!(language, "Features without a case in this run: {features}.", "本次没有用例的功能：{features}。"),
-                remedy,
-            );
-        }
-        let skipped = server.sum(Level::Meaning, |_| true).skipped;
-        if skipped > 0 {
-            add(say!(language, "API cases that were skipped: {skipped}.", "跳过的 API 用例：{skipped} 个。"), "");
-        }
+        gaps.extend(features_without_cases(server, conformance, language));
+        gaps.extend(untested_requests(server, language));
     }
     if results.clients.is_empty() {
-        add(say!(language, "Programs on the official SDKs.", "使用官方 SDK 的程序。"), "tandem conform clients");
+        let gap = say!(language, "Programs on the official SDKs.", "使用官方 SDK 的程序。");
+        gaps.push(Cell::new(gap).note("tandem conform clients"));
     }
     let undone = results.skipped.iter().filter(|skipped| skipped.reason != NOT_PLANNED).count();
     if undone > 0 {
@@ -75,4 +63,40 @@ pub(super) fn of(question: &Question<'_>, groups: &[Group], language: Language) 
         gaps.push(Cell::new(gap).link("#skipped"));
     }
     gaps
+}
+
+/// The features for which the run has no case that works at the reference, and none that it left out.
+fn features_without_cases(server: &Server<'_>, conformance: &Conformance, language: Language) -> Option<Cell> {
+    let lacks_cases = |feature: &Feature| {
+        let sum = features::sum_of(server, *feature);
+        sum.working.all == 0 && sum.skipped == 0
+    };
+    let names: Vec<&str> =
+        Feature::ALL.into_iter().filter(lacks_cases).map(|feature| language.feature(feature)).collect();
+    let features = language.list(&names);
+    let gap = say!(language, "Features without a case in this run: {features}.", "本次没有用例的功能：{features}。");
+    let is_before_3 = compatibility::version(conformance).is_some_and(|version| !version.starts_with('3'));
+    (!names.is_empty()).then(|| Cell::new(gap).note(if is_before_3 { "tandem conform --as 3.1.0" } else { "" }))
+}
+
+/// The requests that were not sent or not judged, by feature, with the most frequent reason.
+fn untested_requests(server: &Server<'_>, language: Language) -> Option<Cell> {
+    let mut reasons: IndexMap<&str, u64> = IndexMap::new();
+    for case in server.cases.iter().filter(|case| case.outcome == Outcome::Skip) {
+        *reasons.entry(&case.reason).or_default() += 1;
+    }
+    let (reason, count) = reasons.into_iter().max_by_key(|(_, count)| *count)?;
+    let of_feature = |feature: Feature| {
+        let skipped = features::sum_of(server, feature).skipped;
+        (skipped > 0).then(|| format!("{} {}", language.feature(feature), format::count(skipped)))
+    };
+    let by_feature = language.list(&Vec::from_iter(Feature::ALL.into_iter().filter_map(of_feature)));
+    let [all, count] = [server.sum(Level::Meaning, |_| true).skipped, count].map(format::count);
+    let gap = say!(
+        language,
+        "API requests that were not sent or not judged: {all} ({by_feature}).",
+        "未发送或未判定的 API 请求：{all} 个（{by_feature}）。",
+    );
+    let note = say!(language, "The reason for {count} of them: {reason}.", "其中 {count} 个的原因：{reason}。");
+    Some(Cell::new(gap).note(note).link(cases::untested(server.target)))
 }

@@ -1,5 +1,7 @@
 //! The languages of the first page.
 
+use tandem_results::harm::Harm;
+
 use crate::feature::Feature;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,6 +29,19 @@ impl Language {
     /// Joins the parts of an enumeration.
     pub(crate) fn list(self, parts: &[impl AsRef<str>]) -> String {
         parts.iter().map(AsRef::as_ref).collect::<Vec<_>>().join(self.pick(", ", "、"))
+    }
+
+    pub(crate) fn harm(self, harm: Harm) -> &'static str {
+        let chinese = match harm {
+            Harm::MissingPermissionCheck => "未检查权限",
+            Harm::LostDeletion => "删除未生效",
+            Harm::Denied => "拒绝访问",
+            Harm::Failure => "请求失败",
+            Harm::WrongData => "数据不同",
+            Harm::Lenient => "请求被接受",
+            Harm::Minor => "影响很小",
+        };
+        self.pick(harm.name(), chinese)
     }
 
     pub(crate) fn feature(self, feature: Feature) -> &'static str {

@@ -1,18 +1,17 @@
-//! What stops working, and the table of features.
+//! What stops working: the differing requests by their effect, and their most harmful causes.
+
+use std::collections::BTreeMap;
 
 use indexmap::IndexMap;
+use tandem_results::harm::{self, Effect, Finding, Harm};
 use tandem_results::{CaseResult, Conformance, Level};
 
-use super::cases;
 use super::decision::Question;
 use super::language::{Language, say};
-use crate::compatibility::{self, Server, has_stopped};
-use crate::feature::Feature;
+use super::{cases, features};
+use crate::compatibility::{self, Server, Sum};
 use crate::format;
-use crate::page::{Block, Cell, Table, Tone, filter};
-
-/// The most causes on the first page.
-const CAUSES_MAX: usize = 8;
+use crate::page::{Block, Cell, filter};
 
 /// The answer to "what stops working". It counts what a client would notice, whatever the level of the run.
 pub(super) fn blocks(question: &Question<'_>, language: Language) -> Vec<Block> {
@@ -21,23 +20,32 @@ pub(super) fn blocks(question: &Question<'_>, language: Language) -> Vec<Block> 
             language.pick("Unknown: this run sent no API cases.", "未知：本次运行没有发送 API 用例。"),
         )];
     };
-    let mut blocks = vec![Block::Text(summary(server, conformance, language))];
+    let reference = compatibility::reference_name(conformance);
+    let sum = server.sum(Level::Meaning, |_| true);
+    let mut blocks = vec![Block::Text(summary(server, &sum, &reference, language))];
+    if sum.differing() > 0 {
+        blocks.push(Block::List(Effect::ALL.map(|effect| effect_line(server, &sum, effect, language)).into()));
+    }
     let causes = causes(server, conformance, language);
-    blocks.extend((!causes.is_empty()).then_some(Block::List(causes)));
-    blocks.extend(features(conformance, "", language).block());
+    if !causes.is_empty() {
+        blocks.push(Block::text(language.pick("The most harmful differences come first:", "危害最大的差异排在最前：")));
+        blocks.push(Block::List(causes));
+    }
+    blocks.extend(features::table(conformance, "", language).block());
+    blocks.push(features::legend(language));
     blocks
 }
 
-fn summary(server: &Server<'_>, conformance: &Conformance, language: Language) -> Cell {
-    let reference = compatibility::reference_name(conformance);
-    let working = server.sum(Level::Meaning, |_| true).working;
-    let stopped = server.cases.iter().filter(|case| has_stopped(case)).count() as u64;
-    let changed = format::count((working.all - working.same).saturating_sub(stopped));
-    let all = format::count(working.all);
+fn all_differences(server: &Server<'_>) -> String {
+    filter(&[("level", Level::Meaning.name()), ("fails", server.target)])
+}
+
+fn summary(server: &Server<'_>, sum: &Sum, reference: &str, language: Language) -> Cell {
+    let [tried, differing] = [sum.tried(), sum.differing()].map(format::count);
     let sentence = say!(
         language,
-        "Of {all} requests that work at {reference}, {stopped} fail, and {changed} get another response.",
-        "在 {reference} 上能成功的 {all} 个请求中，{stopped} 个会失败，{changed} 个的响应不同。",
+        "Of {tried} requests, {differing} get another response than at {reference}.",
+        "在 {tried} 个请求中，{differing} 个得到的响应与 {reference} 不同。",
     );
     let clients = server.of_clients(Level::Meaning);
     let (words, same, of) = (clients.words(), format::count(clients.same), format::count(clients.all));
@@ -47,73 +55,91 @@ fn summary(server: &Server<'_>, conformance: &Conformance, language: Language) -
         "{words} requests of official clients get the same response. Many cases try unusual input.",
         "官方客户端的 {of} 个请求中有 {same} 个（{percent}）得到相同的响应。许多用例使用的是不常见的输入。",
     );
-    Cell::new(sentence)
-        .note(if clients.all > 0 { note } else { String::new() })
-        .link(filter(&[("fails", server.target)]))
+    Cell::new(sentence).note(if clients.all > 0 { note } else { String::new() }).link(all_differences(server))
 }
 
-/// A line for each listed reason, or else for each endpoint, with the most requests first.
-fn causes(server: &Server<'_>, conformance: &Conformance, language: Language) -> Vec<Cell> {
-    let mut by_cause: IndexMap<&str, Vec<&CaseResult>> = IndexMap::new();
-    for case in server.cases.iter().filter(|case| has_stopped(case)) {
-        let stops = case.difference.as_ref().and_then(|row| conformance.listed.get(row)?.stops.as_ref());
-        let cause = stops.map_or(case.endpoint.as_str(), |stops| language.pick(&stops.en, &stops.zh));
-        by_cause.entry(cause).or_default().push(case);
-    }
-    by_cause.sort_by_key(|_, cases| {
-        (!cases.iter().any(|case| compatibility::is_of_clients(case)), usize::MAX - cases.len())
-    });
-    let line = |(cause, cases): (&&str, &Vec<&CaseResult>)| {
-        let (count, requests) = (cases.len(), format::plural(cases.len() as u64, "request", "requests"));
-        let link = cases.first().map(|case| cases::link(&case.id)).unwrap_or_default();
-        Cell::new(cause).note(say!(language, "{requests}", "{count} 个请求")).link(link)
+/// The three lines add up to the number of differing requests.
+fn effect_line(server: &Server<'_>, sum: &Sum, effect: Effect, language: Language) -> Cell {
+    let [count, working, refused] = [sum.with_effect(effect), sum.working.all, sum.refused.all].map(format::count);
+    let sentence = match effect {
+        Effect::Fails => say!(
+            language,
+            "{count} of the {working} requests that work at Nacos fail.",
+            "在 Nacos 上能成功的 {working} 个请求中，{count} 个会失败。",
+        ),
+        Effect::Changes => say!(
+            language,
+            "{count} more of them succeed with another response.",
+            "其中另有 {count} 个能成功，但响应不同。",
+        ),
+        Effect::Refused => say!(
+            language,
+            "{count} of the {refused} requests that Nacos refuses get another response.",
+            "在 Nacos 拒绝的 {refused} 个请求中，{count} 个的响应不同。",
+        ),
     };
-    let mut lines: Vec<Cell> = by_cause.iter().take(CAUSES_MAX).map(line).collect();
-    let more: usize = by_cause.values().skip(CAUSES_MAX).map(Vec::len).sum();
-    if more > 0 {
-        let rest = say!(language, "{more} further requests fail.", "另有 {more} 个请求失败。");
-        lines.push(Cell::new(rest).link(filter(&[("fails", server.target)])));
+    Cell::new(sentence).link(cases::with_effect(server.target, effect))
+}
+
+/// The most causes of a kind of harm on the first page.
+fn causes_max(harm: Harm) -> usize {
+    match harm {
+        Harm::Denied => 6,
+        Harm::Failure => 4,
+        Harm::MissingPermissionCheck | Harm::LostDeletion => 3,
+        Harm::WrongData => 2,
+        Harm::Lenient | Harm::Minor => 0,
+    }
+}
+
+/// A line for each of the most harmful causes, and one for all other differing requests. A request counts for its worst cause.
+fn causes(server: &Server<'_>, conformance: &Conformance, language: Language) -> Vec<Cell> {
+    let mut by_cause: IndexMap<(Harm, String), Vec<&CaseResult>> = IndexMap::new();
+    for case in &server.cases {
+        if let Some(worst) = harm::findings(case).first() {
+            by_cause.entry((worst.harm, cause(case, worst, conformance, language))).or_default().push(case);
+        }
+    }
+    by_cause.sort_by_key(|(harm, _), cases| compatibility::urgency(*harm, cases));
+    let (mut lines, mut listed) = (Vec::new(), 0);
+    let mut shown: BTreeMap<Harm, usize> = BTreeMap::new();
+    for ((harm, cause), cases) in &by_cause {
+        let of_kind = shown.entry(*harm).or_default();
+        *of_kind += 1;
+        let example = cases.iter().min_by_key(|case| cases::script_length(case));
+        let Some(example) = example.filter(|_| *of_kind <= causes_max(*harm)) else { continue };
+        let (count, requests) = (cases.len() as u64, format::plural(cases.len() as u64, "request", "requests"));
+        let harm = language.harm(*harm);
+        let note = say!(language, "{harm}, {requests}", "{harm}，{count} 个请求");
+        lines.push(Cell::new(cause).note(note).link(cases::link(&example.id)));
+        listed += count;
+    }
+    let more = server.sum(Level::Meaning, |_| true).differing().saturating_sub(listed);
+    if more > 0 && !lines.is_empty() {
+        let (count, requests) = (format::count(more), format::plural(more, "further request", "further requests"));
+        let rest = say!(language, "Other causes: {requests}.", "其他原因：另有 {count} 个请求。");
+        lines.push(Cell::new(rest).link(all_differences(server)));
     }
     lines
 }
 
-/// Whether each server has each feature as the reference has it. `page` has the cases.
-pub(crate) fn features(conformance: &Conformance, page: &str, language: Language) -> Table {
-    let servers = compatibility::servers(conformance);
-    let mut table = Table::new(&[language.pick("Feature", "功能")], &[]);
-    table.head.extend(servers.iter().map(|server| Cell::new(server.target)));
-    table.texts = table.head.len();
-    for feature in Feature::ALL {
-        let cells = servers.iter().map(|server| feature_cell(server, feature, page, language));
-        table.rows.push(std::iter::once(Cell::new(language.feature(feature))).chain(cells).collect());
+/// What the list of differences says no longer works, or else the endpoint with what happens there.
+fn cause(case: &CaseResult, worst: &Finding<'_>, conformance: &Conformance, language: Language) -> String {
+    let stops = case.difference.as_ref().and_then(|row| conformance.listed.get(row)?.stops.as_ref());
+    let endpoint = &case.endpoint;
+    match (worst.harm, stops, worst.field) {
+        (Harm::Denied | Harm::Failure, Some(stops), _) => language.pick(&stops.en, &stops.zh).to_owned(),
+        (Harm::MissingPermissionCheck, ..) => {
+            say!(language, "{endpoint} succeeds without the permission", "{endpoint} 在没有权限时也能成功")
+        }
+        (Harm::LostDeletion, ..) => say!(language, "{endpoint} returns deleted data", "{endpoint} 返回已删除的数据"),
+        (Harm::WrongData, ..) if worst.what == harm::SUCCEEDS => {
+            say!(language, "{endpoint} returns data that Nacos does not find", "{endpoint} 返回 Nacos 找不到的数据")
+        }
+        (Harm::WrongData, _, Some(field)) => {
+            let name = &field.name;
+            say!(language, "{endpoint} differs in `{name}`", "{endpoint} 的 `{name}` 不同")
+        }
+        _ => endpoint.clone(),
     }
-    table
-}
-
-fn feature_cell(server: &Server<'_>, feature: Feature, page: &str, language: Language) -> Cell {
-    let sum = server.sum(Level::Meaning, |case| Feature::of(case) == feature);
-    let (tried, differing, on_purpose) = (format::count(sum.tried()), sum.differing(), sum.on_purpose);
-    if sum.tried() == 0 {
-        return Cell::new(language.pick("not tested", "未测试")).tone(Tone::Faint);
-    }
-    if differing == 0 {
-        return Cell::new(language.pick("same", "相同")).tone(Tone::Good).note(say!(
-            language,
-            "in {tried} requests",
-            "共 {tried} 个请求"
-        ));
-    }
-    let is_absent = sum.working.all > 0 && sum.working.same == 0;
-    let word = if is_absent { language.pick("absent", "缺失") } else { language.pick("differs", "有差异") };
-    let note = match on_purpose {
-        0 => say!(language, "in {differing} of {tried} requests", "{tried} 个请求中有 {differing} 个"),
-        _ => say!(
-            language,
-            "in {differing} of {tried} requests, {on_purpose} on purpose",
-            "{tried} 个请求中有 {differing} 个，其中 {on_purpose} 个是有意为之"
-        ),
-    };
-    let tone = if is_absent || sum.unexplained > 0 && !server.is_informative { Tone::Bad } else { Tone::Chosen };
-    let link = filter(&[("feature", feature.name()), ("fails", server.target)]);
-    Cell::new(word).note(note).tone(tone).link(format!("{page}{link}"))
 }

@@ -1,6 +1,6 @@
 //! Builds the page of a run, section by section.
 //!
-//! - `decision`: the first page, made of `changes`, `losses` and `gaps`, in each `language`
+//! - `decision`: the first page, made of `changes`, `losses`, `features` and `gaps`, in each `language`
 //! - `counts`: how compatible each server is; `cases`: every case, and a panel for each difference; `upgrade`: what breaks
 //!   between two versions of Nacos
 //! - `measurements`: latencies, rates and sizes; `requests`: the CPU time of each kind of request
@@ -14,9 +14,10 @@ mod changes;
 pub(crate) mod counts;
 pub(crate) mod decision;
 pub(crate) mod faults;
+pub(crate) mod features;
 mod gaps;
 pub(crate) mod language;
-pub(crate) mod losses;
+mod losses;
 pub(crate) mod measurements;
 pub(crate) mod requests;
 mod timeline;

@@ -199,6 +199,8 @@ fn portable(results: &Results) -> Results {
     let mut results = results.clone();
     if let Some(conformance) = &mut results.conformance {
         conformance.level = Level::Meaning;
+        conformance.settle();
+        results.coverage = crate::coverage(&results);
     }
     let command = &results.run.command;
     let words = shlex::split(command).unwrap_or_else(|| command.split(' ').map(str::to_owned).collect());

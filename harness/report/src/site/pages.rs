@@ -10,7 +10,7 @@ use super::boards::{self, Board, Column};
 use super::matrix::Matrix;
 use crate::page::{Block, Cell, Page, Section, Table};
 use crate::sections::language::Language;
-use crate::sections::{about, cases, counts, losses};
+use crate::sections::{about, cases, counts, features};
 use crate::{figures, format, headlines};
 
 const ADD_A_RUN: &str = "tandem conform my-server=http://127.0.0.1:8848 --out run\ntandem report run --publish site";
@@ -102,9 +102,10 @@ fn overview(
             "Then send site/runs/ID/results.json to the keeper of this site, who publishes it with the same command.",
         ),
     ];
+    let legend = (!boards.is_empty()).then(|| features::legend(Language::English));
     let sections = vec![
         Section::new("decide", "Should it replace Nacos?", Vec::from_iter(decision)),
-        Section::new("features", "Features", boards.iter().flat_map(features).collect()),
+        Section::new("features", "Features", boards.iter().flat_map(features_of).chain(legend).collect()),
         Section::new("products", "Products", vec![Block::List(products.collect())]),
         Section::new("runs", "Runs", run_table(runs)),
         Section::new("badges", "Badges", badges.iter().flat_map(badge).collect()),
@@ -117,8 +118,8 @@ fn overview(
     )
 }
 
-fn features(board: &Board<'_>) -> [Block; 2] {
-    let mut table = losses::features(&board.conformance, &format!("{}.html", board_name(board)), Language::English);
+fn features_of(board: &Board<'_>) -> [Block; 2] {
+    let mut table = features::table(&board.conformance, &format!("{}.html", board_name(board)), Language::English);
     for (head, column) in table.head.iter_mut().skip(1).zip(&board.columns) {
         if let Some(product) = product_of(column) {
             *head = Cell::new(&product).link(format!("{}.html", product_name(&product)));
@@ -184,9 +185,10 @@ fn product_page(name: &str, runs: &[&Results], columns: &[Column<'_>]) -> Page {
         let cases = server.cases.iter().copied().cloned().collect();
         let alone =
             Conformance { cases, informative: column.conformance.informative.clone(), ..Conformance::default() };
-        let mut blocks = Vec::from_iter(losses::features(&alone, &report, Language::English).block());
+        let mut blocks = Vec::from_iter(features::table(&alone, &report, Language::English).block());
+        blocks.push(features::legend(Language::English));
         blocks.extend(counts::of_server(server, column.conformance, Level::Meaning, &report));
-        blocks.extend(counts::causes(server, Level::Meaning, &report, counts::CAUSES_MAX).block());
+        blocks.extend(counts::causes(server, Level::Meaning, &report, counts::CAUSES_MAX));
         sections.push(Section::new(&format!("nacos-{}", slug(version)), &format!("Beside Nacos {version}"), blocks));
     }
     sections.push(Section::new("runs", "Runs", run_table(runs.iter().copied())));

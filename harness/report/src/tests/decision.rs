@@ -1,6 +1,7 @@
 //! Tests the first page on a real run.
 
-use tandem_results::{Listed, Results, Translated};
+use tandem_results::harm::Effect;
+use tandem_results::{Level, Listed, Results, Translated};
 
 use super::figures::released;
 use super::{html, markdown};
@@ -55,7 +56,7 @@ fn what_was_not_measured_is_not_said_to_be_fine() {
 fn a_listed_loss_is_told_in_both_languages() {
     let mut results = overview();
     let conformance = results.conformance.as_mut().unwrap();
-    for case in conformance.cases.iter_mut().filter(|case| crate::compatibility::has_stopped(case)) {
+    for case in conformance.cases.iter_mut().filter(|case| Effect::of(case, Level::Meaning) == Some(Effect::Fails)) {
         case.difference = Some("A1".into());
     }
     let stops = Some(Translated { en: "It ends.".into(), zh: "它将停止。".into() });

@@ -43,7 +43,7 @@ fn the_level_of_a_run_decides_every_count() {
     for (level, failing, same) in [(Level::Meaning, 1, 3), (Level::Text, 2, 2), (Level::Wire, 3, 1)] {
         let results = results(level);
         assert_eq!(unexplained(&results).len(), failing);
-        assert!(junit(&results).contains(&format!("tests=\"9\" failures=\"{failing}\" errors=\"0\" skipped=\"3\"")));
+        assert!(junit(&results).contains(&format!("tests=\"9\" failures=\"{failing}\" errors=\"0\" skipped=\"2\"")));
         let row = markdown(&results).lines().find(|line| line.starts_with("| /v1")).unwrap().to_owned();
         assert!(row.starts_with(&format!("| /v1 | {same} of 6 (")), "{row}");
         assert!(row.ends_with(&format!("| 1 of 1 (100 %) | 1 | 1 | {failing} | 1 |")), "{row}");

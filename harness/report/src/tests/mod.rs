@@ -1,5 +1,6 @@
 //! Tests the reports of a made-up run.
 
+mod agreement;
 mod baseline;
 mod brief;
 mod browser;
@@ -7,6 +8,7 @@ mod decision;
 mod fault_figures;
 mod figures;
 pub mod fixture;
+mod harm;
 mod matrix;
 mod measure;
 mod page;

@@ -51,7 +51,7 @@ fn a_further_run_is_added_and_the_same_run_replaced() {
     better.conformance.as_mut().unwrap().cases.iter_mut().for_each(|it| it.outcome = Outcome::Pass);
     assert_eq!(publish(&[better], &site).unwrap().runs, 2);
     let index = String::from_utf8(files(&site)["index.html"].clone()).unwrap();
-    assert!(index.contains("in 107 requests") && !index.contains(">differs<"), "the replaced run still shows");
+    assert!(index.contains("0 of 107 differ") && !index.contains(">differs slightly<"), "the replaced run still shows");
 
     // The order of publishing does not matter.
     let other = dir.path().join("other");

@@ -42,9 +42,12 @@ fn figures_that_json_cannot_hold_are_refused_before_anything_is_written() {
 #[test]
 fn results_survive_the_file() {
     let dir = tempfile::tempdir().unwrap();
-    let path = write_results(&sample(), dir.path()).unwrap();
+    // The cases of earlier releases are updated when they are read.
+    let mut results = sample();
+    results.run.version = env!("CARGO_PKG_VERSION").to_owned();
+    let path = write_results(&results, dir.path()).unwrap();
     let read = load(dir.path()).unwrap();
-    assert_eq!(serde_json::to_value(&read).unwrap(), serde_json::to_value(sample()).unwrap());
+    assert_eq!(serde_json::to_value(&read).unwrap(), serde_json::to_value(results).unwrap());
     assert_eq!(serde_json::to_value(load(&path).unwrap()).unwrap(), serde_json::to_value(read).unwrap());
 }
 

@@ -176,7 +176,7 @@ pub(super) async fn run(args: CasesArgs) -> Result<ExitCode> {
         run.progress.step(&step.title);
     }
 
-    let hosts = Hosts { targets: &targets, compat: &compat, options: &options };
+    let hosts = Hosts { targets: &targets, compat: &compat, options: &options, only: &args.cases };
     let send = async |withheld: Withheld| {
         session.launch.access.rate_max = (!withheld.is_empty()).then_some(GENTLE_RATE);
         unless_stopped(&run.stop, session.run(withheld)).await

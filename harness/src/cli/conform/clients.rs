@@ -50,7 +50,7 @@ pub(super) async fn run(args: ClientsArgs) -> Result<ExitCode> {
         with_logins: args.auth,
         launch: options.clone(),
     };
-    let hosts = Hosts { targets: &args.targets, compat: &compat::folder(None)?, options: &options };
+    let hosts = Hosts { targets: &args.targets, compat: &compat::folder(None)?, options: &options, only: &[] };
     let verdicts = hosts.guard(AtUsed::All, async |_| unless_stopped(&run.stop, session.run()).await).await?;
     finish(run, verdicts, &args.output, &Showing::default())
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use tandem_conformance::case::{ALL_SEQUENCES, CaseSet};
+use tandem_conformance::needs;
 use tandem_conformance::runner::Withheld;
 use tandem_conformance::visit::Visit;
 use tandem_targets::users::sign_of_use;
@@ -43,6 +44,8 @@ pub struct Hosts<'a> {
     pub compat: &'a Path,
     /// How running servers are reached.
     pub options: &'a LaunchOptions,
+    /// The ids of the only cases that are sent, with those that they need; empty for all cases.
+    pub only: &'a [String],
 }
 
 impl Hosts<'_> {
@@ -70,16 +73,18 @@ impl Hosts<'_> {
 }
 
 async fn begin(hosts: Hosts<'_>, at_used: AtUsed, visits: &mut Vec<(String, Visit)>) -> Result<Withheld> {
-    let Hosts { targets, compat, options } = hosts;
+    let Hosts { targets, compat, options, only } = hosts;
     let mut withheld = BTreeMap::new();
     for target in targets.iter().filter(|it| it.urls().is_some()) {
-        let mut cases = Vec::new();
+        let (mut cases, mut chosen) = (Vec::new(), Vec::new());
         for folder in ALL_SEQUENCES.map(|it| compat.join("cases").join(it)).iter().filter(|it| it.is_dir()) {
-            cases.extend(CaseSet::load(folder)?.cases);
+            let sequence = CaseSet::load(folder)?.cases;
+            chosen.extend(needs::only(&sequence, only));
+            cases.extend(sequence);
         }
         let sign = sign_of_use(target, &options.access).await?;
         let visit = Visit::begin(&launch(target, options).await?.nodes, &cases).await?;
-        let (found, left_out) = (visit.found(), visit.withheld(&cases));
+        let (found, left_out) = (visit.found(), visit.withheld(if only.is_empty() { &cases } else { &chosen }));
         visits.push((target.to_string(), visit));
         let counted = (found > 0).then(|| format!("{target} holds {found} services, configurations and namespaces"));
         let Some(holds) = counted.or(sign).filter(|_| at_used != AtUsed::All) else { continue };

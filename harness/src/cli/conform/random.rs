@@ -84,7 +84,7 @@ pub(super) async fn run(args: RandomArgs) -> Result<ExitCode> {
         out: Some(run.folder.join("cases")),
         progress: Some(Arc::new(move |done, all| progress.status(&format!("{done} of {all} sequences")))),
     };
-    let hosts = Hosts { targets: &args.targets, compat: &compat::folder(None)?, options: &launch };
+    let hosts = Hosts { targets: &args.targets, compat: &compat::folder(None)?, options: &launch, only: &[] };
     let play_all = async |_| {
         for kind in &kinds {
             unless_stopped(&run.stop, play(kind, &version, &options, &launch, &mut run.record)).await?;

@@ -31,6 +31,8 @@ fn pages_work_in_a_browser() {
     let real = crate::render(&released("fcccfc17-20270105-090846-overview"), None, real.path()).unwrap().html;
     levels_are_a_switch(&mut browser, &real);
     the_first_page_has_two_languages_and_two_sheets(&mut browser, &real);
+    each_count_of_the_first_page_lists_its_requests(&mut browser, &real);
+    back_keeps_table_and_url_together(&mut browser, &real);
     assert!(browser.errors.is_empty(), "the pages complained: {:#?}", browser.errors);
 }
 
@@ -76,6 +78,31 @@ fn levels_are_a_switch(browser: &mut Browser, page: &Path) {
         counts.push(count);
     }
     assert!(counts.is_sorted_by(|fewer, more| fewer < more), "{counts:?}");
+}
+
+fn each_count_of_the_first_page_lists_its_requests(browser: &mut Browser, page: &Path) {
+    for filter in ["effect=fails", "effect=changes", "effect=refused", "?untested="] {
+        browser.open(page, "", DESKTOP, false);
+        let link = format!("document.querySelector('.first-page li a[href*=\"{filter}\"]')");
+        let count = browser.number(&format!(r"Number({link}.textContent.match(/\d+/)[0])"));
+        let query = browser.eval(&format!("{link}.getAttribute('href')"));
+        browser.open(page, query.as_str().unwrap(), DESKTOP, false);
+        assert!(count > 0);
+        assert_eq!(browser.number(&format!("{CASES}.length")), count, "{filter}");
+    }
+}
+
+fn back_keeps_table_and_url_together(browser: &mut Browser, page: &Path) {
+    browser.open(page, "#cases", DESKTOP, false);
+    choose(browser, "feature", "discovery");
+    let of_discovery = browser.eval(CASES);
+    browser.click(".cases tr:not([hidden]) a");
+    browser.until("location.hash.startsWith('#case-')");
+    choose(browser, "feature", "console");
+    assert_ne!(browser.eval(CASES), of_discovery);
+    browser.eval("history.back()");
+    browser.until("location.hash === '#cases' && document.querySelector('[data-key=feature]').value === 'discovery'");
+    assert_eq!((browser.eval("location.search"), browser.eval(CASES)), (json!("?feature=discovery"), of_discovery));
 }
 
 fn the_first_page_has_two_languages_and_two_sheets(browser: &mut Browser, page: &Path) {
