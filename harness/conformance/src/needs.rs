@@ -68,6 +68,7 @@ impl<'a> Subject<'a> {
         let part = Part::of(&case.path);
         let is_wide =
             !values(case, &["search", "export", "exportV2", "import", "clone", "ids", "id", "nid"]).is_empty();
+        let is_wide = is_wide || case.path.ends_with("/clone") || case.path.ends_with("/import");
         let is_wide = is_wide || part == Part::Ai || named.iter().any(|name| name.contains('*'));
         let (ips, ports) = (values(case, &["ip"]), values(case, &["port"]));
         Self { case, request: described(case), part, names: named, namespaces, ips, ports, is_wide }

@@ -103,20 +103,20 @@ fn narrowed<'a>(
         let creation = needed.iter().rposition(|case| case.method == "POST" && !is_refused(case));
         return creation.and_then(|position| needed.get(position).copied()).into_iter().collect();
     }
-    if is_failed_list(subject, result) {
+    if is_retired_list(subject, result) {
         needed.clear();
     }
     needed
 }
 
-/// Whether the case reads no single object, uses no earlier response, and fails at the target only. The reference also
-/// serves such a list when it is empty.
-fn is_failed_list(subject: &Case, result: &CaseResult) -> bool {
+/// Whether the case reads no single object, uses no earlier response, and is switched off at the target only. The
+/// reference also serves such a list when it is empty.
+fn is_retired_list(subject: &Case, result: &CaseResult) -> bool {
     let is_search = subject.params.contains_key("search");
     let is_list = is_search || names(subject).is_empty() && !subject.params.contains_key("serviceName");
-    let is_rejected = result.observed.as_ref().is_some_and(|answer| [400, 410].contains(&answer.status));
+    let is_gone = result.observed.as_ref().is_some_and(|answer| answer.status == 410);
     let stands_alone = subject.is_read() && !described(subject).contains('{');
-    is_list && is_rejected && stands_alone && Effect::of(result, Level::Meaning) == Some(Effect::Fails)
+    is_list && is_gone && stands_alone && Effect::of(result, Level::Meaning) == Some(Effect::Fails)
 }
 
 /// Whether the target has served no request of this endpoint, while the reference has served this one.

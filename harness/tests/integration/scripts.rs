@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::Stdio;
 
 use futures::StreamExt as _;
+use regex::Regex;
 use tandem::results::{CaseResult, Field};
 use tandem_client::wire::Framing;
 use tandem_conformance::answer::{Answer, Origin};
@@ -81,7 +82,7 @@ async fn run_scripts(version: &str, flags: &[&str]) -> Vec<CaseResult> {
     let check = async |result: &CaseResult| {
         let case = cases.iter().find(|case| case.id == result.id).unwrap();
         let (fields, printed) = shown_by(&result.script, case, &recordings, &server).await;
-        let is_shown = fields.starts_with(&result.fields);
+        let is_shown = without_times(&fields).starts_with(&without_times(&result.fields));
         (!is_shown)
             .then(|| format!("{}: {fields:?}\nin place of {:?}\n{}{printed}", case.id, result.fields, result.script))
     };
@@ -95,6 +96,14 @@ async fn run_scripts(version: &str, flags: &[&str]) -> Vec<CaseResult> {
     println!("{summary}");
     assert!(all > 0 && failures.is_empty(), "{}\n{summary}", failures.join("\n\n"));
     differences
+}
+
+/// The fields without the times that the text of an error has.
+fn without_times(fields: &[Field]) -> Vec<Field> {
+    let time = Regex::new(r"\d{4}-\d\d-\d\dT[\d:.]+").unwrap();
+    let timeless =
+        |field: &Field| Field { observed: time.replace_all(&field.observed, "").into_owned(), ..field.clone() };
+    fields.iter().map(timeless).collect()
 }
 
 /// The differences that a script shows at a fresh server, and its output.

@@ -89,6 +89,10 @@ fn feature_cell(server: &Server<'_>, feature: Feature, page: &str, language: Lan
     let sum = sum_of(server, feature);
     let support = Support::of(&sum);
     let mut note = counts(&sum, language);
+    if sum.tried() == 0 && sum.skipped > 0 {
+        let (count, requests) = (format::count(sum.skipped), format::plural(sum.skipped, "request", "requests"));
+        note = say!(language, "{requests}", "{count} 个请求");
+    }
     if support == Support::Absent {
         let working = format::count(sum.working.all);
         note = say!(

@@ -15,7 +15,8 @@ use crate::page::{Block, Cell, filter};
 
 /// The answer to "what stops working". It counts what a client would notice, whatever the level of the run.
 pub(super) fn blocks(question: &Question<'_>, language: Language) -> Vec<Block> {
-    let Some((server, conformance)) = question.server.as_ref().zip(question.results.conformance.as_ref()) else {
+    let tested = question.server.as_ref().filter(|server| server.sum(Level::Meaning, |_| true).tried() > 0);
+    let Some((server, conformance)) = tested.zip(question.results.conformance.as_ref()) else {
         return vec![Block::text(
             language.pick("Unknown: this run sent no API cases.", "未知：本次运行没有发送 API 用例。"),
         )];
@@ -138,7 +139,7 @@ fn cause(case: &CaseResult, worst: &Finding<'_>, conformance: &Conformance, lang
         }
         (Harm::WrongData, _, Some(field)) => {
             let name = &field.name;
-            say!(language, "{endpoint} differs in `{name}`", "{endpoint} 的 `{name}` 不同")
+            say!(language, "{endpoint} differs in the field {name}", "{endpoint} 的字段 {name} 不同")
         }
         _ => endpoint.clone(),
     }

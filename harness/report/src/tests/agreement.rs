@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use tandem_results::harm::Effect;
-use tandem_results::{Counts, Level, Results};
+use tandem_results::{Counts, Level, Outcome, Results};
 
 use super::{junit, markdown};
 use crate::compatibility::servers;
@@ -84,7 +84,7 @@ fn a_feature_is_absent_if_nothing_works_and_untested_if_nothing_that_works_was_s
     let results = published(WITH_RNACOS);
     let words = ["Locks", "AI", "Authentication"].map(|name| feature(&results, name, "rnacos").text);
     assert_eq!(words, ["absent", "absent", "not tested"]);
-    assert!(feature(&results, "Authentication", "rnacos").note.ends_with(" not tested"));
+    assert_eq!(feature(&results, "Authentication", "rnacos").note, "192 requests");
     assert_eq!(feature(&published("20261226-123202-conform"), "Authentication", "nacos@3.1.0").text, "not tested");
 }
 
@@ -95,6 +95,13 @@ fn requests_that_a_server_did_not_get_are_under_what_was_not_tested() {
     let page = markdown(&results);
     let gaps = page.split("What was not tested").nth(1).unwrap().split("###").next().unwrap();
     assert!(gaps.contains("not sent or not judged: 287 (") && gaps.contains("Authentication 192"), "{gaps}");
+}
+
+#[test]
+fn a_server_that_got_no_request_is_not_said_to_work() {
+    let mut results = published(OVERVIEW);
+    results.conformance.as_mut().unwrap().cases.iter_mut().for_each(|case| case.outcome = Outcome::Skip);
+    assert!(markdown(&results).contains("What stops working\n\nUnknown"));
 }
 
 #[test]
