@@ -5,7 +5,7 @@
 //! | takes a text of a response | it uses that text |
 //! | writes a service, configuration, MCP server or agent | it names that in the same namespace, and no other instance |
 //! | writes anything of one part of the server | it reads that part as a whole; for services, in the namespace that it names |
-//! | imports, clones or deletes several configurations | it is about configurations, in the same area, and no later case has published its own |
+//! | imports, clones or deletes several configurations | it is about configurations, in the same area, and no later case has replaced or deleted its own |
 //! | changes a switch, or writes what has no name | it is of the same area, and of the same part or a switch |
 //! | changes a switch | it reads the switches |
 //! | writes a namespace | it names that namespace |
@@ -118,6 +118,12 @@ impl<'a> Subject<'a> {
         is_publish && !later.is_wide && !later.case.path.contains("history") && self.shares_object_with(later)
     }
 
+    /// Whether this case deletes the configuration of a later one, which one of the `earlier` cases has published.
+    fn deletes_object_of(&self, later: &Self, earlier: &[Self]) -> bool {
+        let is_deletion = self.case.method == "DELETE" && !self.is_wide && !self.case.params.contains_key("beta");
+        is_deletion && self.shares_object_with(later) && earlier.iter().any(|step| step.publishes_object_of(later))
+    }
+
     fn shares_object_with(&self, other: &Self) -> bool {
         let may_agree = |one: &BTreeSet<String>, other: &BTreeSet<String>| {
             one.is_empty() || other.is_empty() || !one.is_disjoint(other)
@@ -167,7 +173,9 @@ impl<'a> Needs<'a> {
             // A text that is taken depends on the state, and so does a write that others name.
             let is_read_by = |later: &&Subject<'_>| {
                 let has_own_needs = later.case.id == id || !later.case.take.is_empty() || later.is_wide;
-                let is_replaced = candidate.is_wide && needed.iter().any(|step| step.publishes_object_of(later));
+                let replaces =
+                    |step: &&Subject<'_>| step.publishes_object_of(later) || step.deletes_object_of(later, earlier);
+                let is_replaced = candidate.is_wide && needed.iter().any(replaces);
                 has_own_needs && !is_replaced && later.reads_write_of(candidate)
             };
             if needed.iter().any(|later| is_taken_from(later) || is_named_by(later) || is_read_by(later)) {
@@ -233,12 +241,15 @@ mod tests {
             case("namespace", "GET", "/ns/service/list", &[("namespaceId", "n")]),
             case("published", "GET", "/cs/configs", &[("dataId", "a")]),
             case("imported", "GET", "/cs/configs", &[("dataId", "b")]),
+            case("second-import", "POST", "/cs/configs", &[("import", "true")]),
+            case("delete", "DELETE", "/cs/configs", &[("dataId", "a")]),
+            case("deleted", "GET", "/cs/configs", &[("dataId", "a")]),
             case("capacity", "GET", "/cs/capacity", &[("accessToken", "t")]),
         ];
         let needs = Needs::among(&Vec::from_iter(&cases));
         let of = |id| needs.of(id).iter().map(|case| case.id.as_str()).collect::<Vec<_>>().join(" ");
-        let ids = ["empty-name", "namespace", "published", "imported", "capacity"];
-        assert_eq!(ids.map(of), ["unnamed", "named", "publish", "import", "user"]);
+        let ids = ["empty-name", "namespace", "published", "imported", "deleted", "capacity"];
+        assert_eq!(ids.map(of), ["unnamed", "named", "publish", "import", "publish delete", "user"]);
     }
 
     #[test]

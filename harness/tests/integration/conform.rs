@@ -124,7 +124,7 @@ async fn a_lost_deletion_is_reported_also_when_an_earlier_run_has_left_its_data(
     for _ in 0..2 {
         let (code, said) =
             conform(folder.path(), &format!("http://{proxy} --recordings-only --case get-after-del")).await;
-        assert!(code == Some(1) && said.contains("(lost deletion)"), "{said}");
+        assert!(code == Some(1) && said.contains("(lost deletion)") && said.contains("curl "), "{said}");
     }
 }
 
