@@ -25,7 +25,7 @@ use super::place::{Fixture, Place};
 use super::play::{Pace, Player, described};
 use super::recording::Recordings;
 use super::runner::{place, summarised};
-use super::script::Scripts;
+use super::script::{Scripts, Settings};
 use super::session::Outcome as Verdicts;
 use super::verdict::{Expected, Given, Verdict, last_response, open_result};
 
@@ -102,6 +102,8 @@ pub struct OwnSession<'a> {
 struct Played {
     answers: Vec<Given>,
     place: Place,
+    /// The kind of its first node.
+    kind: Option<NodeKind>,
 }
 
 impl OwnSession<'_> {
@@ -150,8 +152,9 @@ impl OwnSession<'_> {
         let place = place(&cluster, fixture);
         let answers = self.answers(&cluster, &place).await;
         verdicts.targets.push(cluster.described());
+        let kind = cluster.nodes.first().map(|node| node.kind);
         cluster.shutdown().await?;
-        Ok(Played { answers, place })
+        Ok(Played { answers, place, kind })
     }
 
     async fn answers(&self, cluster: &Cluster, place: &Place) -> Vec<Given> {
@@ -205,6 +208,8 @@ impl OwnSession<'_> {
             launched: target.urls().is_none().then_some(&name),
             arguments: format!("{} --as {}", Vec::from_iter(files).join(" "), self.version),
             is_for_curl: !has_secrets,
+            settings: Settings::of(played.kind, &self.launch.properties),
+            has_user: false,
             level: self.level,
         };
         scripts.add_to(&mut results);

@@ -16,7 +16,7 @@ impl Taken {
     /// Keeps what the case takes of an answer. An expression that does not match leaves the earlier text.
     pub(super) fn take(&mut self, case: &Case, answer: &Answer) {
         for (name, text) in Self::values(case, answer) {
-            self.0.insert(format!("{{{name}}}"), text.to_owned());
+            self.insert(name, text.to_owned());
         }
     }
 
@@ -27,6 +27,11 @@ impl Taken {
             let found = Regex::new(pattern).ok()?.captures(&answer.body)?.get(1)?;
             Some((name.as_str(), found.as_str()))
         })
+    }
+
+    /// Has later requests use this text for the placeholder with this name.
+    pub(super) fn insert(&mut self, name: &str, text: String) {
+        self.0.insert(format!("{{{name}}}"), text);
     }
 
     /// The case with taken texts in place; `None` when it names none.

@@ -41,6 +41,7 @@ pub fn load(dir: &Path) -> anyhow::Result<Results> {
     let file = tandem_text::open_unpacked(&path).with_context(|| format!("no results at {}", path.display()))?;
     let text = read_text(file).with_context(|| format!("cannot read {}", path.display()))?;
     let mut results = parse(&text).with_context(|| format!("{} is not usable", path.display()))?;
+    results.update_released_cases();
     results.mask_secrets()?;
     Ok(results)
 }

@@ -6,8 +6,8 @@
 //!
 //! - [`experiments`]: their names and texts; [`rows`], [`ratios`], [`stats`]: from observations to measurements
 //! - [`resolution`], `inconclusive`: what a measurement can support
-//! - [`cases`], [`client_calls`]: what the verdict on an API case means
 //! - [`products`]: what each product documents, and the known causes of its findings
+//! - [`cases`], [`client_calls`], [`refusal`], [`harm`]: what the verdict on an API case means
 //! - [`history`]: the events of a fault scenario; [`host`]: the machine and its load
 //! - [`secrets`]: masks passwords and tokens in results, histories and logs
 
@@ -17,9 +17,11 @@ use serde::{Deserialize, Serialize};
 pub mod cases;
 pub mod client_calls;
 mod conformance;
+pub mod deletions;
 mod examination;
 pub mod experiments;
 mod fault;
+pub mod harm;
 pub mod history;
 pub mod host;
 mod inconclusive;
@@ -28,6 +30,8 @@ mod named;
 mod observation;
 pub mod products;
 pub mod ratios;
+pub mod refusal;
+mod released_cases;
 mod rename;
 pub mod resolution;
 pub mod rows;

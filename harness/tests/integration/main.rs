@@ -19,6 +19,7 @@ mod official_clients;
 mod rehearse;
 mod released;
 mod running;
+mod scripts;
 mod secrets;
 mod tandem_cluster;
 mod verify;

@@ -1,7 +1,7 @@
 //! Builds the page of a run, section by section.
 //!
-//! - `decision`: the first page, made of `setup`, `changes`, `fault_changes`, `drawbacks`, `losses` and `gaps`, in each
-//!   `language`
+//! - `decision`: the first page, made of `setup`, `changes`, `fault_changes`, `drawbacks`, `losses`, `features` and
+//!   `gaps`, in each `language`
 //! - `counts`: how compatible each server is; `cases`: every case, and a panel for each difference; `upgrade`: what breaks
 //!   between two versions of Nacos
 //! - `measurements`: latencies, rates and sizes; `requests`: the CPU time of each kind of request
@@ -17,10 +17,11 @@ pub(crate) mod decision;
 mod drawbacks;
 mod fault_changes;
 pub(crate) mod faults;
+pub(crate) mod features;
 pub(crate) mod findings;
 mod gaps;
 pub(crate) mod language;
-pub(crate) mod losses;
+mod losses;
 pub(crate) mod measurements;
 mod procedure;
 pub(crate) mod requests;

@@ -204,6 +204,8 @@ fn portable(results: &Results) -> Results {
     let mut results = results.clone();
     if let Some(conformance) = &mut results.conformance {
         conformance.level = Level::Meaning;
+        conformance.settle();
+        results.coverage = crate::coverage(&results);
     }
     results.faults.iter_mut().for_each(|fault| fault.history.clear());
     let command = &results.run.command;

@@ -42,8 +42,10 @@ fn figures_that_json_cannot_hold_are_refused_before_anything_is_written() {
 #[test]
 fn results_survive_the_file() {
     let dir = tempfile::tempdir().unwrap();
+    // The cases of earlier releases are updated when they are read.
     let mut results = sample();
     results.mark_inconclusive();
+    results.run.version = env!("CARGO_PKG_VERSION").to_owned();
     let path = write_results(&results, dir.path()).unwrap();
     let read = load(dir.path()).unwrap();
     assert_eq!(serde_json::to_value(&read).unwrap(), serde_json::to_value(results).unwrap());
