@@ -189,7 +189,7 @@ pub struct Case {
     /// Why the response is not judged for the version at hand.
     #[serde(skip)]
     pub unjudged: Option<String>,
-    /// Whether the version at hand has switched off the API of the case, which Tandem still serves.
+    /// Whether the version at hand has switched off the API of the case. Other servers are free to serve it.
     #[serde(skip)]
     pub is_retired: bool,
     /// Whether the version at hand lists the methods in `Allow` in no fixed order.

@@ -9,6 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::future::join_all;
+use tandem_results::cases::RETIRED;
 use tandem_results::{CaseResult, Conformance, Level, Outcome, deletions};
 use tandem_targets::spec::is_first_generation;
 use tandem_targets::{Cluster, NodeKind};
@@ -27,9 +28,6 @@ use super::verdict::{Expected, Given, Verdict};
 /// Tags of cases that stop the Raft group of a real cluster permanently (`compat/spec/naming-api.md` §17, 15), and of
 /// cases for a cluster in that state.
 const DESTRUCTIVE: [&str; 2] = ["destroys-cluster", "destroyed-cluster"];
-
-/// Why Tandem does not get a case of an API that the reference has switched off.
-const RETIRED: &str = "this version has switched /v2 off; --as 2.3.2 compares it";
 
 /// Callback after each case, with the target, the number of finished cases and the total number.
 pub(crate) type Progress = Arc<dyn Fn(&str, usize, usize) + Send + Sync>;
@@ -222,6 +220,7 @@ impl<'a> Sequence<'a> {
         let Self { cluster, known, topology, asked, place, pace, recordings, options, mut feed, listeners } = self;
         let (target, mut player) = (cluster.target.as_str(), Player::new(&place, &pace).at(cluster));
         let has_user = has_user(cluster);
+        let is_real_nacos = cluster.nodes.iter().all(|node| node.kind == NodeKind::Nacos);
         let beside_later = known.filter(|_| !is_first_generation(&options.version));
         let mut before: HashMap<String, Vec<Answer>> = HashMap::new();
         let mut out = Vec::with_capacity(asked.len());
@@ -248,7 +247,7 @@ impl<'a> Sequence<'a> {
                 Some(feed) => Some(feed.recv().await),
                 None => None,
             };
-            if let Some(reason) = withheld(case).or((case.is_retired && known.is_some()).then_some(RETIRED)) {
+            if let Some(reason) = withheld(case).or((case.is_retired && !is_real_nacos).then_some(RETIRED)) {
                 out.extend(verdict.result(Outcome::Skip, reason));
                 continue;
             }

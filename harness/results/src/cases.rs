@@ -2,6 +2,9 @@
 
 use crate::{CaseResult, Level, Outcome, named};
 
+/// Why only real Nacos gets the cases of an API that the reference has switched off.
+pub const RETIRED: &str = "this version has switched /v2 off; --as 2.3.2 compares it";
+
 /// Area of the cases that repeat what users have reported.
 pub const FIELD: &str = "field";
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::cases::{AUTHENTICATED, PROGRAM, REFUSED, add_tag, has_tag};
+use crate::cases::{AUTHENTICATED, PROGRAM, REFUSED, RETIRED, add_tag, has_tag};
 use crate::harm::SUCCEEDS;
 use crate::refusal::is_refusal;
 use crate::{CaseResult, Conformance, Outcome, Results, deletions};
@@ -34,6 +34,7 @@ impl Results {
         for target in &targets {
             add_unsent(conformance, target);
         }
+        skip_retired(conformance);
         deletions::tag_reads(&mut conformance.cases);
         conformance.settle();
         if !had_right_summary {
@@ -65,6 +66,33 @@ fn tag_authenticated(cases: &mut [CaseResult], target: &str) {
     }
 }
 
+/// Spares every judged server the cases of a retired API. These releases spared only Tandem.
+fn skip_retired(conformance: &mut Conformance) {
+    let Conformance { cases, reference, informative, .. } = conformance;
+    let retired: BTreeSet<String> =
+        cases.iter().filter(|case| case.reason == RETIRED).map(|case| case.id.clone()).collect();
+    let is_judged = |case: &CaseResult| case.target != *reference && !informative.contains(&case.target);
+    for case in cases.iter_mut().filter(|case| retired.contains(&case.id) && is_judged(case)) {
+        *case = skipped(case, &case.target, RETIRED);
+    }
+}
+
+/// The result of a case that a target did not get.
+fn skipped(case: &CaseResult, target: &str, reason: &str) -> CaseResult {
+    CaseResult {
+        id: case.id.clone(),
+        area: case.area.clone(),
+        endpoint: case.endpoint.clone(),
+        group: case.group.clone(),
+        target: target.to_owned(),
+        outcome: Outcome::Skip,
+        tags: Vec::from_iter(has_tag(case, AUTHENTICATED).then(|| AUTHENTICATED.to_owned())),
+        reason: reason.to_owned(),
+        request: case.request.clone(),
+        ..CaseResult::default()
+    }
+}
+
 /// Adds the cases that only other targets of the same size got, as not tested.
 fn add_unsent(conformance: &mut Conformance, target: &str) {
     if target == conformance.reference {
@@ -78,18 +106,7 @@ fn add_unsent(conformance: &mut Conformance, target: &str) {
     for case in &conformance.cases {
         let is_due = !case.area.starts_with(PROGRAM) && topologies.contains(&topology(case));
         if is_due && ids.insert(&case.id) {
-            unsent.push(CaseResult {
-                id: case.id.clone(),
-                area: case.area.clone(),
-                endpoint: case.endpoint.clone(),
-                group: case.group.clone(),
-                target: target.to_owned(),
-                outcome: Outcome::Skip,
-                tags: Vec::from_iter(has_tag(case, AUTHENTICATED).then(|| AUTHENTICATED.to_owned())),
-                reason: NOT_SENT.to_owned(),
-                request: case.request.clone(),
-                ..CaseResult::default()
-            });
+            unsent.push(skipped(case, target, NOT_SENT));
         }
     }
     conformance.cases.extend(unsent);

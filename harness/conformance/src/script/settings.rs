@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use tandem_results::secrets::is_secret_property;
 use tandem_targets::NodeKind;
 
 use super::CONSOLE_PORT;
 use crate::logins;
 
-/// Parts of the names of properties whose values may be secret.
-const SECRET_NAMES: [&str; 5] = ["password", "secret", "identity.value", "db.url", "db.user"];
+/// The beginning of the properties with the user of a database. A script leaves that name out, like a secret.
+const DATABASE_USER: &str = "db.user";
 
 /// Stands for a value that the reader chooses.
 const OWN_VALUE: &str = "YOUR-OWN-VALUE";
@@ -47,7 +48,7 @@ impl Settings {
 fn shown<'a>(name: &str, value: &'a str) -> &'a str {
     // The cases have tokens that are signed with the key of their sequence, which is public.
     let is_public = logins::PROPERTIES.iter().any(|(_, public)| *public == value);
-    let is_secret = !is_public && SECRET_NAMES.iter().any(|part| name.to_lowercase().contains(part));
+    let is_secret = !is_public && (is_secret_property(name) || name.starts_with(DATABASE_USER));
     if is_secret { OWN_VALUE } else { value }
 }
 

@@ -111,12 +111,12 @@ pub(super) fn section(results: &Results) -> Section {
 /// A list for each group of nodes with the same settings.
 fn settings(target: &Target) -> Vec<Block> {
     let lists: IndexSet<&Vec<String>> = target.nodes.iter().filter_map(|node| node.settings.as_ref()).collect();
-    let folded = |list: &Vec<String>| {
+    let blocks = |list: &Vec<String>| {
         let positions = target.nodes.iter().enumerate().filter(|(_, node)| node.settings.as_ref() == Some(list));
         let names = Vec::from_iter(positions.map(|(position, _)| format!("node {position}"))).join(", ");
         let count = format::plural(list.len() as u64, "setting", "settings");
-        let summary = format!("{count} that the harness gave {names}, besides addresses, ports and folders");
-        Block::folded(&summary, vec![Block::Code(list.join("\n"))])
+        let sentence = format!("Besides addresses, ports and folders, the harness gave {names} {count}:");
+        [Block::note(&sentence), Block::Code(list.join("\n"))]
     };
-    lists.into_iter().map(folded).collect()
+    lists.into_iter().flat_map(blocks).collect()
 }

@@ -54,16 +54,14 @@ pub fn publish(runs: &[Results], dir: &Path) -> anyhow::Result<Published> {
         check_id(&results.run.id)?;
     }
     check_dir(dir)?;
-    let mut added = BTreeSet::new();
     for results in runs {
         let mut published = portable(results);
         published.run.id = free_id(results, dir);
         store::write_results(&published, &dir.join(RUNS).join(&published.run.id))?;
-        added.insert(published.run.id);
     }
     let mut all = read(dir)?;
-    // An earlier release may have published secrets, which reading has masked.
-    for results in all.iter_mut().filter(|results| !added.contains(&results.run.id)) {
+    // Reading has masked the secrets in the results of earlier releases, and has brought them into the present form.
+    for results in &mut all {
         *results = portable(results);
         store::write_results(results, &dir.join(RUNS).join(&results.run.id))?;
     }

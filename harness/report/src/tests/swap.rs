@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use tandem_results::Results;
+use tandem_results::cases::RETIRED;
 
 use super::figures::{RUNS, released};
 use crate::page::Page;
@@ -23,6 +24,8 @@ fn swap_names(text: &str) -> String {
 /// The run as if each of the two products had done what the other did. It is stored and read like any run.
 fn swapped(results: &Results, products: [&str; 2]) -> Results {
     let text = swap_words(&serde_json::to_string(results).unwrap(), products);
+    // The explanation of a listed difference is a field with this name.
+    let text = text.replace(&format!(r#""{}":""#, products[1]), r#""tandem":""#);
     let results = Results { schema: results.schema.clone(), ..serde_json::from_str(&text).unwrap() };
     let folder = tempfile::tempdir().unwrap();
     crate::load(&crate::write_results(&results, folder.path()).unwrap()).unwrap()
@@ -132,5 +135,18 @@ fn tandem_and_real_nacos_get_the_same_verdict_for_the_same_run_of_a_scenario() {
             let (expected, found) = (original.verdict(scenario, target), after_swap.verdict(scenario, &renamed));
             assert_eq!((expected.text, expected.tone), (found.text, found.tone), "{scenario} at {target}");
         }
+    }
+}
+
+#[test]
+fn every_judged_server_is_spared_a_retired_api() {
+    let results = published(&["conform"]).remove(0);
+    let cases = &results.conformance.as_ref().unwrap().cases;
+    for target in PRODUCTS[0] {
+        assert_eq!(
+            cases.iter().filter(|case| case.target == target && case.reason == RETIRED).count(),
+            267,
+            "{target}"
+        );
     }
 }
