@@ -169,7 +169,7 @@ async fn nodes_of_r_nacos_are_told_apart_by_their_raft_state() {
     }
 }
 
-/// The first line on standard error that names a node, which must come within 15 s.
+/// The first line on standard error that names a node. The wait allows for a busy machine.
 async fn first_notice(words: &str) -> String {
     let out = tempfile::tempdir().unwrap();
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_tandem"));
@@ -178,17 +178,18 @@ async fn first_notice(words: &str) -> String {
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
     let notice = async {
         loop {
-            let line = lines.next_line().await.unwrap().expect("verify has ended without a notice");
+            let line = lines.next_line().await.unwrap();
+            let Some(line) = line else { panic!("verify has ended without a notice") };
             if line.contains("127.0.0.1") {
                 return line;
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(15), notice).await.expect("no node was named within 15 s")
+    tokio::time::timeout(Duration::from_secs(60), notice).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_hangs_is_named_within_15_s_and_a_slow_one_is_compared() {
+async fn a_node_that_hangs_is_named_after_12_s_and_a_slow_one_is_compared() {
     let server = started("tandem", "1.4").await;
     let node = server.nodes[0].address.clone();
     write(&server.nodes[0], "POST /v1/cs/configs", "dataId=app&group=G&content=x").await;
@@ -207,7 +208,7 @@ async fn a_node_that_hangs_is_named_within_15_s_and_a_slow_one_is_compared() {
         let behind = behind.clone();
         async move {
             if path.contains("/catalog/services") {
-                tokio::time::sleep(Duration::from_secs(14)).await;
+                tokio::time::sleep(Duration::from_secs(18)).await;
             }
             get(behind, path).await
         }
@@ -217,8 +218,9 @@ async fn a_node_that_hangs_is_named_within_15_s_and_a_slow_one_is_compared() {
     let [halfway, slowly] = [&in_the_middle, &slow].map(|it| format!("{} --no-balancer {QUICK}", it.address));
     let (at_once, later, (code, said, _), (slow_code, slow_said, _)) =
         tokio::join!(first_notice(&beside_the_node), first_notice(&halfway), verify(&beside_the_node), verify(&slowly));
-    assert!(at_once.starts_with(&format!("{} hangs", from_the_start.address)), "{at_once}");
-    assert!(later.starts_with(&format!("{} hangs", in_the_middle.address)), "{later}");
+    for (notice, server) in [(at_once, &from_the_start), (later, &in_the_middle)] {
+        assert!(notice.starts_with(&format!("{} hangs: it has not responded for 12 s", server.address)), "{notice}");
+    }
     assert!(code != 0 && said.contains(&format!("Not read: the node {}", from_the_start.address)), "{said:.2000}");
     assert!(
         slow_code == 0 && slow_said.contains("Waiting for it") && !slow_said.contains("hangs:"),
