@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::Outcome;
 use super::products::RECOVERY_DEADLINE;
 
+/// The checks that a cluster can still come to pass while the timers for its instances run.
+const CHECKS_OF_INSTANCES: [&str; 4] = ["agreement", "no-lost-instance", "no-resurrection", "no-zombie"];
+
 /// The result of a fault scenario at one target.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Fault {
@@ -76,15 +79,23 @@ impl Fault {
         self.figures.iter().find(|figure| figure.what == what)
     }
 
-    /// Withdraws the failure of a run of 0.3.0 or earlier that ended before the nodes had their time to recover.
+    /// Withdraws the verdicts on instances of a run of 0.3.0 or earlier that ended before its nodes had their time to
+    /// recover. The run remains a failure if it has violated another check.
     pub fn withdraw_early_failure(&mut self) {
         let Some(watched_ms) = self.unrecovered_ms else { return };
         let deadline_s = RECOVERY_DEADLINE.as_secs();
         let has_ended_early = self.deadline_ms.is_none() && watched_ms < deadline_s as f64 * 1000.0;
-        if self.outcome == Outcome::Fail && has_ended_early {
-            let watched_s = watched_ms / 1000.0;
-            let reason =
-                format!("the run ended {watched_s:.0} s after the heal, and a product may take {deadline_s} s");
+        if self.outcome != Outcome::Fail || !has_ended_early {
+            return;
+        }
+        let watched_s = watched_ms / 1000.0;
+        let reason = format!("the run ended {watched_s:.0} s after the heal, and a product may take {deadline_s} s");
+        let is_about_instances = |check: &&mut FaultCheck| CHECKS_OF_INSTANCES.contains(&check.check.as_str());
+        for check in self.checks.iter_mut().filter(is_about_instances).filter(|check| check.outcome == Outcome::Fail) {
+            check.outcome = Outcome::Error;
+            check.unknown.push(reason.clone());
+        }
+        if !self.checks.iter().any(|check| check.is_demanded && check.outcome == Outcome::Fail) {
             self.outcome = Outcome::Error;
             self.violations.insert(0, reason);
         }
@@ -298,5 +309,17 @@ mod tests {
         assert_eq!(outcome(Some(250_000.0), None), Outcome::Fail);
         assert_eq!(outcome(None, None), Outcome::Fail, "the nodes agreed, and another check failed");
         assert_eq!(outcome(Some(61_000.0), Some(45_000.0)), Outcome::Fail, "the scenario has set this deadline");
+
+        let failed = |name: &str| FaultCheck {
+            check: name.into(),
+            is_demanded: true,
+            outcome: Outcome::Fail,
+            ..FaultCheck::default()
+        };
+        let checks = vec![failed("agreement"), failed("equal-replicas")];
+        let mut fault = Fault { outcome: Outcome::Fail, unrecovered_ms: Some(61_000.0), checks, ..Fault::default() };
+        fault.withdraw_early_failure();
+        assert_eq!(Vec::from_iter(fault.checks.iter().map(|check| check.outcome)), [Outcome::Error, Outcome::Fail]);
+        assert_eq!(fault.outcome, Outcome::Fail, "no timer for instances explains different configurations");
     }
 }

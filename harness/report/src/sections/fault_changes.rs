@@ -95,7 +95,7 @@ fn compared(own: &Fault, other: &Fault, language: Language) -> BTreeMap<Change, 
         let part = if own == other {
             say!(language, "{label}, {own} on both", "{label}均为 {own}")
         } else {
-            say!(language, "{label}, {own} versus {other}", "{label}由 {other} 变为 {own}")
+            say!(language, "{label}, {own} in place of {other}", "{label}由 {other} 变为 {own}")
         };
         parts.entry(change).or_default().push(part);
     };
@@ -126,8 +126,8 @@ fn circumstances(own: &Fault, other: &Fault, language: Language) -> String {
     if let [Some(own), Some(other)] = [own, other].map(|fault| Some(fault.figure(FaultFigure::CLIENTS_HIT)?.max)) {
         sentences.push(say!(
             language,
-            "The fault hit {own} connected clients, versus {other}.",
-            "受故障影响的在线客户端分别为 {own} 个和 {other} 个。"
+            "The fault hit {own} connected clients, and {other} on the reference.",
+            "故障影响了 {own} 个在线客户端，参照集群为 {other} 个。"
         ));
     }
     sentences.push(say!(language, "One run each.", "各运行一次。"));

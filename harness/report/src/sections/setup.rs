@@ -72,12 +72,12 @@ pub(super) fn summary(question: &Question<'_>, language: Language) -> Vec<Cell> 
         None => results.targets.iter().collect(),
     };
     let mut lines = Vec::from_iter(targets.iter().map(|target| Cell::new(description(results, target, language))));
-    let authors = say!(
-        language,
-        "The makers of Tandem wrote this harness. The report lists every setting that the harness changed.",
-        "本测试工具由 Tandem 的作者编写。报告列出了工具修改过的每一项配置。"
-    );
-    lines.push(Cell::new(authors).link(if results.targets.is_empty() { String::new() } else { format!("#{ID}") }));
+    let authors = say!(language, "The makers of Tandem wrote this harness.", "本测试工具由 Tandem 的作者编写。");
+    lines.push(Cell::new(authors));
+    if !results.targets.is_empty() {
+        let settings = language.pick("The settings that the harness changed", "测试工具修改过的配置");
+        lines.push(Cell::new(settings).link(format!("#{ID}")));
+    }
     lines
 }
 

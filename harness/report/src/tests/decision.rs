@@ -39,7 +39,7 @@ fn a_slower_candidate_gets_worse() {
     }
     results.faults.iter_mut().filter(|fault| fault.target == "3xtandem").for_each(|fault| fault.lost_acked = 2);
     let worse = answer(&results, "What gets worse");
-    assert!(worse.contains("Push latency") && worse.contains("acknowledged writes lost, 2 versus 0"), "{worse}");
+    assert!(worse.contains("Push latency") && worse.contains("acknowledged writes lost, 2 in place of 0"), "{worse}");
     assert!(!answer(&results, "What gets better").contains("Push latency"));
 }
 
@@ -86,7 +86,7 @@ fn warnings_are_told_in_both_languages() {
 fn each_figure_of_a_fault_is_judged_by_itself() {
     let results = overview();
     let better = answer(&results, "What gets better");
-    assert!(better.contains("convergence after the fault, 0 ms versus 5.13 s"), "{better}");
+    assert!(better.contains("convergence after the fault, 0 ms in place of 5.13 s"), "{better}");
     assert!(!better.contains("requests that fail"), "none failed on either side: {better}");
 }
 

@@ -35,11 +35,12 @@ fn figures<'a>(matrix: &Matrix<'a>, scenario: &'a str, columns: &[Column]) -> Ce
     })
 }
 
-/// The verdict on a scenario, with the time that the target took to recover.
+/// The verdict on a scenario, with the time that the target took to recover if it has not failed.
 fn verdict<'a>(matrix: &Matrix<'a>, scenario: &'a str, target: &'a str) -> String {
     let verdict = matrix.verdict(scenario, target).text;
-    let supported = matrix.newest(scenario, target).filter(|played| played.fault.outcome != Outcome::Skip);
-    match supported.and_then(|played| AGREED.1(played.fault)) {
+    let is_timed = |outcome| matches!(outcome, Outcome::Pass | Outcome::Error);
+    let timed = matrix.newest(scenario, target).filter(|played| is_timed(played.fault.outcome));
+    match timed.and_then(|played| AGREED.1(played.fault)) {
         Some(time) => format!("{verdict} ({})", time.replace("< 1 poll", "at once")),
         None => verdict,
     }
