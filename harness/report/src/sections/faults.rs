@@ -39,11 +39,12 @@ impl Felt {
     }
 
     fn words(self) -> String {
-        let Self { unanswered, missing, lost, .. } = self;
+        let Self { missing, lost, .. } = self;
+        let unanswered = format::count(self.unanswered);
         let requests = format::count(self.requests);
         let mut parts = vec![
             format!("{unanswered} of {requests} requests failed at their first node"),
-            format!("at most {missing} instances missing"),
+            format!("at most {} missing", format::plural(missing, "instance", "instances")),
         ];
         parts.extend((lost > 0).then(|| format!("{lost} acknowledged writes lost")));
         parts.extend(self.recovery());

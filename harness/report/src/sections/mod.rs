@@ -25,7 +25,7 @@ mod losses;
 pub(crate) mod measurements;
 mod procedure;
 pub(crate) mod requests;
-mod setup;
+pub(crate) mod setup;
 mod timeline;
 pub(crate) mod upgrade;
 pub(crate) mod verdicts;

@@ -12,7 +12,7 @@ const ID: &str = "setup";
 const EMBEDDED: &str = "embedded ";
 
 /// What releases up to 0.3.0 changed without recording it.
-const UNRECORDED: &str = "This run did not record its settings. Tandem 0.3.0 and earlier gave Nacos 2.x and 3.x \
+const UNRECORDED: &str = "Runs of Tandem 0.3.0 and earlier did not record their settings. They gave Nacos 2.x and 3.x \
     nacos.core.protocol.distro.data.load.retryDelayMs=500, whose default is 30000, and db.pool.config.connectionTimeout=30000.";
 
 /// The storage of a node. Results up to 0.3.0 name only a database that the harness started.
@@ -101,11 +101,14 @@ pub(super) fn section(results: &Results) -> Section {
         blocks.push(Block::Text(Cell::new(&target.target).note(description(results, target, Language::English))));
         blocks.extend(settings(target));
     }
-    let lacks_settings = |node: &TargetNode| node.settings.is_none() && node.kind != "url";
-    if results.targets.iter().flat_map(|target| &target.nodes).any(lacks_settings) {
-        blocks.push(Block::note(UNRECORDED));
-    }
+    blocks.extend(unrecorded_settings(results));
     Section::new(ID, "Set-up and changed settings", blocks)
+}
+
+/// A note for a run that started servers and did not record their settings.
+pub(crate) fn unrecorded_settings(results: &Results) -> Option<Block> {
+    let mut nodes = results.targets.iter().flat_map(|target| &target.nodes);
+    nodes.any(|node| node.settings.is_none() && node.kind != "url").then(|| Block::note(UNRECORDED))
 }
 
 /// A list for each group of nodes with the same settings.
@@ -114,8 +117,7 @@ fn settings(target: &Target) -> Vec<Block> {
     let blocks = |list: &Vec<String>| {
         let positions = target.nodes.iter().enumerate().filter(|(_, node)| node.settings.as_ref() == Some(list));
         let names = Vec::from_iter(positions.map(|(position, _)| format!("node {position}"))).join(", ");
-        let count = format::plural(list.len() as u64, "setting", "settings");
-        let sentence = format!("Besides addresses, ports and folders, the harness gave {names} {count}:");
+        let sentence = format!("Besides addresses, ports and folders, the harness gave these settings to {names}:");
         [Block::note(&sentence), Block::Code(list.join("\n"))]
     };
     lists.into_iter().flat_map(blocks).collect()

@@ -14,6 +14,7 @@ use crate::page::{Block, Cell, Page, Section, Table, Tone, anchor};
 use crate::sections::faults::{self, Felt};
 use crate::sections::findings::{self, Observation};
 use crate::sections::language::Language;
+use crate::sections::setup;
 
 const FIGURES: &str = "Times count from the first fault on, and each is the longest of its run. Publishes are paused while a node \
     without a fault acknowledges none; where all nodes have one, while no node does. An instance is dead once its client has \
@@ -102,6 +103,10 @@ impl<'a> Matrix<'a> {
             Outcome::Fail if self.findings(scenario, target).is_empty() => Cell::new("not confirmed")
                 .tone(Tone::Unsure)
                 .note(format!("{} of {} runs failed", failures.len(), runs.len())),
+            Outcome::Fail => {
+                let checks = Vec::from_iter(findings::violated(shown.fault).map(|check| check.check.as_str()));
+                Cell::verdict(Outcome::Fail).note(checks.join(", "))
+            }
             Outcome::Error => Cell::verdict(Outcome::Error).note(shown.fault.violations.first().map_or("", |it| it)),
             Outcome::Skip => faults::verdict_cell(Outcome::Skip).note(&shown.fault.unsupported),
             outcome => Cell::verdict(outcome).note(Felt::of(shown.fault).recovery().unwrap_or_default()),
@@ -166,7 +171,10 @@ impl<'a> Matrix<'a> {
         let rule = "A verdict links its timeline. It is \"fail\" only if a second run has violated the same check. \
             Every product has the same time to recover, so a slow recovery is a pass with its time.";
         let verdicts = match self.verdicts().block() {
-            Some(table) => vec![table, Block::note(rule)],
+            Some(table) => {
+                let unrecorded = self.runs.iter().find_map(|results| setup::unrecorded_settings(results));
+                [table, Block::note(rule)].into_iter().chain(unrecorded).collect()
+            }
             None => vec![Block::text("No run of tandem fault is published here.")],
         };
         let analysis = self.targets.iter().flat_map(|target| self.analysis(target));

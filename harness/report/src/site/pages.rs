@@ -113,7 +113,8 @@ fn overview(
     ];
     page(
         "How close to real Nacos?",
-        "Servers that speak the protocols of Nacos, driven side by side with the real one.",
+        "Servers that speak the protocols of Nacos, driven side by side with the real one. The makers of Tandem, which is \
+         one of these servers, wrote the harness.",
         sections,
     )
 }
