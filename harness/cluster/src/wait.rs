@@ -202,15 +202,18 @@ impl Cluster {
         Ok(())
     }
 
-    /// Fails if one of these nodes is a Tandem process that has ended by itself.
-    pub async fn demand_running(&mut self, among: &[usize]) -> anyhow::Result<()> {
+    /// Fails if one of these nodes is a process that has ended by itself. A node of real Nacos that has lost the known race
+    /// in its start is started again, as a supervisor would do.
+    pub async fn keep_running(&mut self, among: &[usize], progress: &dyn Progress) -> anyhow::Result<()> {
         for &i in among {
-            let is_tandem = self.node(i)?.kind == NodeKind::Tandem;
-            let Some(process) = self.runtime(i)?.as_process().filter(|_| is_tandem) else { continue };
-            if let Some(how) = process.ended().await {
-                let output = process.output().await;
+            let Some(process) = self.runtime(i)?.as_process() else { continue };
+            let Some(how) = process.ended().await else { continue };
+            let output = process.output().await;
+            if !output.contains(NO_LEADER) {
                 return self.has_ended(i, &how, &output);
             }
+            self.stop_node(i).await?;
+            self.start_again(i, "found no leader in its start", progress).await?;
         }
         Ok(())
     }

@@ -323,15 +323,15 @@ impl<'a> Timeline<'a> {
         failure
     }
 
-    /// Records when official nodes load their clients, restarts those that hang during their start, and fails for a Tandem node
-    /// that has ended.
+    /// Records when official nodes load their clients, restarts those that lose a race in their start, and fails for any
+    /// other node that has ended.
     async fn watch_starts(&mut self) -> Result<()> {
         for it in &mut self.active {
             let State::Answering { nodes, began, hung, snapshots, .. } = &mut it.state else { continue };
             for node in snapshots.loaded() {
                 self.recorder.add(Event::SnapshotLoaded { at: self.recorder.now(), fault: it.number, node });
             }
-            self.cluster.demand_running(nodes).await?;
+            self.cluster.keep_running(nodes, self.context.progress).await?;
             if hung.is_due(began.elapsed()) {
                 self.cluster.start_hung_again(nodes, hung, self.context.progress).await?;
             }
