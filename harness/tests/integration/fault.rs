@@ -3,9 +3,10 @@
 //! Where the machine allows no namespaces the test says so and is skipped; `TANDEM_REQUIRE_NAMESPACES=1` makes that a
 //! failure.
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use tandem_targets::network;
+use tandem_targets::{network, server_program};
 use tandem_test_support::{Need, skip};
 
 /// Short enough for a test: a kill, then a partition that lasts less than any official window.
@@ -126,4 +127,49 @@ fn acknowledged_writes_survive_kills_at_any_moment() {
     let said = format!("{}\n{}", String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
     assert!(run.status.success(), "{said}");
     assert!(said.contains("pass: kills at tandem") && said.contains("pass: kills at 3xtandem"), "{said}");
+}
+
+/// One kill of a single node.
+const RESTART: &str = r#"
+title = "The node is killed and started again"
+why = "The test of the harness itself."
+needs = { nodes = 1 }
+load = { instances = 6, rate = 0, subscribers = 0, publishes = 10 }
+times = { before = 1, after = 1, final = 1 }
+step = [{ do = "kill", nodes = [0], for = 0.2 }]
+hold = { checks = ["no-lost-config"] }
+"#;
+
+/// Runs that scenario with a server whose second start prints these words and ends. Returns the output and the history.
+fn with_failed_restart(words: &str) -> (std::process::Output, String) {
+    let dir = tempfile::tempdir().unwrap();
+    let server = server_program(&crate::options()).unwrap();
+    let script = format!(
+        "#!/bin/sh\n[ \"$1\" = --home ] && echo >>\"$2/starts\" && [ \"$(wc -l <\"$2/starts\")\" = 2 ] && echo '{words}' && exit 1\n\
+         exec '{}' \"$@\"\n",
+        server.display()
+    );
+    let (program, file) = (dir.path().join("server"), dir.path().join("restart.toml"));
+    std::fs::write(&program, script).unwrap();
+    std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
+    std::fs::write(&file, RESTART).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tandem"));
+    command.args(["fault", "tandem", "--loopback", "--out"]).arg(dir.path().join("out")).arg(&file);
+    let output = command.env("TANDEM_SERVER_BIN", &program).output().unwrap();
+    (output, std::fs::read_to_string(dir.path().join("out/history/restart-tandem.jsonl")).unwrap())
+}
+
+#[test]
+fn a_restart_is_repeated_only_after_the_known_race_of_nacos() {
+    let (repeated, history) = with_failed_restart("dumpservice bean construction failure");
+    let said = String::from_utf8_lossy(&repeated.stderr);
+    assert!(repeated.status.success() && said.contains("it is started again"), "{said}");
+    assert!(!history.contains("is_invalid"), "this scenario does not judge refusals");
+
+    let (ended, _) = with_failed_restart("the disk is full");
+    let said = String::from_utf8_lossy(&ended.stdout);
+    assert!(
+        ended.status.code() == Some(1) && said.contains("ended by itself") && said.contains("the disk is full"),
+        "{said}"
+    );
 }

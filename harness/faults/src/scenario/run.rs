@@ -332,6 +332,7 @@ impl Clients {
                 pace,
                 servers: all.clone(),
                 errors_are_refusals: scenario.is_strict && shape_of(cluster) == Shape::Tandem,
+                has_invalid_publishes: scenario.is_strict || scenario.hold.has_refusals(),
                 tag: context.tag.clone(),
                 recorder: recorder.clone(),
                 count: AtomicU32::new(0),

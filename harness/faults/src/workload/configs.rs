@@ -1,6 +1,6 @@
 //! Publishes of configurations. At each node, every publish creates a configuration of its own, so no later one hides its
-//! loss. [`edits`](super::edits) changes and removes further ones. Some publishes have a description that no server takes,
-//! so that every run has refusals.
+//! loss. [`edits`](super::edits) changes and removes further ones. Where a run examines refusals, some publishes have a
+//! description that no server accepts.
 //!
 //! | response to a publish | outcome |
 //! |---|---|
@@ -45,6 +45,8 @@ pub(crate) struct Configs {
     pub(crate) servers: Vec<Server>,
     /// Whether the nodes promise that an error without one of the [`UNCERTAIN`] texts has changed nothing.
     pub(crate) errors_are_refusals: bool,
+    /// Whether some publishes are invalid on purpose.
+    pub(crate) has_invalid_publishes: bool,
     /// Start of every data id.
     pub(crate) tag: String,
     pub(crate) recorder: Arc<Recorder>,
@@ -84,10 +86,9 @@ impl Configs {
                 continue;
             }
             let config = self.next();
+            let is_invalid = self.has_invalid_publishes && turn % REFUSED_EVERY == 1;
             // A node may serve a refused configuration now, and lose it before the end.
-            if self.publish(server, config, format!("value={config}"), turn % REFUSED_EVERY == 1).await
-                == Outcome::Failed
-            {
+            if self.publish(server, config, format!("value={config}"), is_invalid).await == Outcome::Failed {
                 self.record(server, config).await;
             }
         }

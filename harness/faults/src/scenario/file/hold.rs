@@ -111,6 +111,11 @@ impl Hold {
         self.checks.iter().any(|it| it == NO_STALE_LIST)
     }
 
+    /// Whether refused publishes are judged.
+    pub(in crate::scenario) fn has_refusals(&self) -> bool {
+        self.checks.iter().any(|it| it == Check::NoRefusedConfig.name())
+    }
+
     /// Whether clients contend for locks.
     pub(in crate::scenario) fn has_locks(&self) -> bool {
         self.checks.iter().any(|it| it == MUTUAL_EXCLUSION)

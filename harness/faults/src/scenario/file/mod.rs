@@ -273,7 +273,7 @@ impl Scenario {
     /// whether a node of the target runs a former commit.
     pub(crate) fn unsuitable(&self, shape: Shape, nodes: usize, has_former: bool) -> Option<String> {
         if self.upgrades() && !has_former {
-            return Some("there is nothing to upgrade; name a former commit, as in 3xtandem@fcccfc17".to_owned());
+            return Some("there is nothing to upgrade; name a former commit, as in 3xtandem@7834b002".to_owned());
         }
         if let Some(it) = self.not_for.iter().find(|it| it.shape == shape) {
             return Some(it.reason.clone());
