@@ -83,7 +83,7 @@ impl Profile {
             Planned::new(Notify(2), seconds(15)),
             Planned { is_only_last: true, ..Planned::new(Burst { instances: 2000, ..BURST }, seconds(12)) },
         ];
-        Self { scenarios: &["leader-dead"], has_conformance: true, ..Self::of(OVERVIEW, 3, experiments) }
+        Self { scenarios: &["leader-with-clients"], has_conformance: true, ..Self::of(OVERVIEW, 3, experiments) }
     }
 
     /// Three independent starts of each target, with a warm-up for each kind of load.
@@ -108,7 +108,7 @@ impl Profile {
         ];
         Self {
             starts_each_round: true,
-            scenarios: &["agreement", "expiry", "leader-dead", "leader-killed"],
+            scenarios: &["agreement", "expiry", "leader-with-clients", "leader-killed"],
             has_conformance: true,
             ..Self::of("full", 3, experiments)
         }

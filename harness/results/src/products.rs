@@ -124,6 +124,7 @@ static CAUSES: [Cause; 4] = [
             "empty-node",
             "kill-and-restart",
             "leader-dead",
+            "leader-with-clients",
             "majority-down",
             "one-by-one-restart",
             "other-address",

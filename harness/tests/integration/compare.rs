@@ -77,7 +77,7 @@ async fn a_scenario_without_faults_leaves_nothing_at_a_running_node() {
 async fn the_fault_of_the_default_comparison_hits_the_leader_and_its_clients() {
     let [scenario] = Profile::overview().scenarios else { panic!("the comparison has one scenario") };
     let short = "--set step.1.for=2s --set times.before=2s --set times.after=1s --set times.final=1s";
-    let (output, results) = run(&format!("fault {scenario} 3xtandem --loopback {short}"), &[]).await;
+    let (output, results) = run(&format!("fault {scenario} 3xtandem --loopback --auth {short}"), &[]).await;
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
     let fault = &results.faults[0];
     assert!(fault.figure(FaultFigure::CLIENTS_HIT).unwrap().max >= 5.0);
