@@ -232,6 +232,11 @@ impl TargetSpec {
         self.groups.iter().all(|group| matches!(group.kind, Kind::Nacos(_)))
     }
 
+    /// Whether any node is real Nacos that the harness starts.
+    pub fn has_nacos(&self) -> bool {
+        self.node_kinds().any(|kind| matches!(kind, Kind::Nacos(_)))
+    }
+
     /// Whether its nodes are r-nacos.
     pub fn has_rnacos(&self) -> bool {
         self.node_kinds().any(|kind| matches!(kind, Kind::Rnacos(_)))

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use super::case::Case;
 use super::confined;
+use super::record::replace;
 
 /// Time in which a server must show its switches again. It looks at its status every 5 s.
 const RESTORE_LIMIT: Duration = Duration::from_secs(12);
@@ -157,11 +158,10 @@ fn write_leftovers(notes: &Path, items: &BTreeSet<Item>) -> Result<()> {
 
 /// Replaces a file atomically.
 fn write_json(file: &Path, value: &impl Serialize) -> Result<()> {
-    let written = file.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| {
-        let new = file.with_extension("new");
-        std::fs::write(&new, serde_json::to_vec(value)?).and_then(|()| std::fs::rename(&new, file))
-    });
-    written.with_context(|| format!("cannot write {}", file.display()))
+    if let Some(folder) = file.parent() {
+        std::fs::create_dir_all(folder).with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    replace(file, serde_json::to_vec(value)?)
 }
 
 async fn switches(node: &Node) -> Option<Map<String, Value>> {

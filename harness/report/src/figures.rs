@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use indexmap::IndexSet;
 use tandem_results::experiments::load::{MEASURE, PROCESSOR_TIME_OF};
-use tandem_results::experiments::{About, Shape};
+use tandem_results::experiments::{About, Shape, listeners};
 use tandem_results::resolution::{is_from_acknowledgement, resolution};
 use tandem_results::stats::{Distribution, Round, Variant};
 use tandem_results::{Measurement, Range, Ratio, Results};
@@ -417,8 +417,8 @@ const LABELS: [(&str, &str, &str); 13] = [
 pub(super) fn variant_words(variant: &BTreeMap<String, String>) -> String {
     let words = variant.iter().map(|(key, value)| match LABELS.iter().find(|it| it.0 == key && it.1 == value) {
         Some((.., words)) => (*words).to_owned(),
-        None if key == "connections" || key == "listeners" => format!("{value} {key}"),
-        None if key == "concerned" => format!("a publish for {value}"),
+        None if key == "connections" || key == listeners::COUNT => format!("{value} {key}"),
+        None if key == listeners::CONCERNED => format!("a publish for {value}"),
         None => format!("{} {value}", key.replace(['_', '-'], " ")),
     });
     words.collect::<Vec<_>>().join(", ")

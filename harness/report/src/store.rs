@@ -41,6 +41,8 @@ pub fn load(dir: &Path) -> anyhow::Result<Results> {
     let file = tandem_text::open_unpacked(&path).with_context(|| format!("no results at {}", path.display()))?;
     let text = read_text(file).with_context(|| format!("cannot read {}", path.display()))?;
     let mut results = parse(&text).with_context(|| format!("{} is not usable", path.display()))?;
+    results.faults.iter_mut().for_each(Fault::withdraw_early_failure);
+    results.mark_inconclusive();
     results.update_released_cases();
     results.mask_secrets()?;
     Ok(results)
@@ -63,10 +65,7 @@ fn parse(text: &str) -> anyhow::Result<Results> {
         Some(other) => bail!("its schema is `{other}`; this version reads `{SCHEMA}`"),
         None => bail!("it has no `schema` field; this version reads `{SCHEMA}`"),
     }
-    let mut results: Results = serde_json::from_str(text).with_context(|| format!("it does not follow `{SCHEMA}`"))?;
-    results.faults.iter_mut().for_each(Fault::withdraw_early_failure);
-    results.mark_inconclusive();
-    Ok(results)
+    serde_json::from_str(text).with_context(|| format!("it does not follow `{SCHEMA}`"))
 }
 
 /// Writes a temporary file in the same folder, then renames it.

@@ -83,7 +83,7 @@ impl LaunchArgs {
     /// For a flag that would have no effect.
     pub(super) fn check(&self, targets: &[TargetSpec], adds_nacos: bool) -> anyhow::Result<()> {
         let has_kind = |is_meant: fn(&Kind) -> bool| targets.iter().flat_map(TargetSpec::node_kinds).any(is_meant);
-        let starts_nacos = adds_nacos || has_kind(|kind| matches!(kind, Kind::Nacos(_)));
+        let starts_nacos = adds_nacos || targets.iter().any(TargetSpec::has_nacos);
         let starts_jvm = starts_nacos || has_kind(|kind| matches!(kind, Kind::Docker(_)));
         let starts_any = adds_nacos || has_kind(|kind| !matches!(kind, Kind::Url(_)));
         for (flag, is_given, applies, servers) in [

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use tandem_conformance::difference::{Differences, REFERENCE};
 use tandem_report as report;
-use tandem_results::{Outcome, Results};
+use tandem_results::{Listed, Outcome, Results};
 
 use crate::compat;
 use crate::run::{exit_code, pass_if};
@@ -106,16 +106,20 @@ fn read(args: &Args) -> anyhow::Result<Vec<Run>> {
 /// Replaces a reason such as `As B52`, which the results of 0.3.0 have without that row, by the text of this program's list.
 fn spell_out_reasons(results: &mut Results) -> anyhow::Result<()> {
     let rows = results.conformance.iter_mut().flat_map(|conformance| conformance.listed.values_mut());
-    for row in rows.filter(|row| row.nacos.starts_with(REFERENCE) || row.tandem.starts_with(REFERENCE)) {
-        Differences::load(&compat::folder(None)?)?.spell_out(row);
+    let referring: Vec<&mut Listed> =
+        rows.filter(|row| row.nacos.starts_with(REFERENCE) || row.tandem.starts_with(REFERENCE)).collect();
+    if referring.is_empty() {
+        return Ok(());
+    }
+    let differences = Differences::load(&compat::folder(None)?)?;
+    for row in referring {
+        differences.spell_out(row);
     }
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
-    use tandem_results::Listed;
-
     use super::*;
 
     fn sample() -> Results {

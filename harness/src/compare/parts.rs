@@ -54,7 +54,7 @@ impl Parts {
     /// When something is missing; the error says what would help.
     pub(crate) async fn launch(&self, target: &TargetSpec) -> Result<Cluster> {
         let mut options = self.options.clone();
-        if !target.node_kinds().any(|kind| matches!(kind, Kind::Nacos(_))) {
+        if !target.has_nacos() {
             options.open_to_operators();
             options.keep_old_apis();
         }

@@ -6,11 +6,11 @@ use tandem_results::{Level, Listed, Results, Translated};
 use super::figures::released;
 use super::{html, markdown};
 
-fn overview() -> Results {
+pub(super) fn overview() -> Results {
     released("fcccfc17-20270105-090846-overview")
 }
 
-fn first_page(results: &Results) -> String {
+pub(super) fn first_page(results: &Results) -> String {
     markdown(results).split("\n## ").next().unwrap().to_owned()
 }
 

@@ -2,6 +2,7 @@
 
 use tandem_results::Results;
 
+use super::decision::{first_page, overview};
 use super::figures::released;
 use super::{html, markdown};
 use crate::{Move, against, brief, summary};
@@ -11,10 +12,6 @@ const NACOS: &str = "3xnacos@2.3.2";
 /// A run in which the queries at Nacos fell from 14,385 a second in the first round to 3,981.
 fn collapse() -> Results {
     released("7834b002-20270109-025039-load")
-}
-
-fn overview() -> Results {
-    released("fcccfc17-20270105-090846-overview")
 }
 
 /// The text below a heading of the first page; empty if the page lacks the heading.
@@ -83,7 +80,6 @@ fn a_comparison_with_a_baseline_names_inconclusive_ratios() {
 #[test]
 fn the_first_page_names_the_figures_of_cold_jvms() {
     let mut results = overview();
-    let first_page = |results: &Results| markdown(results).split("\n## ").next().unwrap().to_owned();
     assert!(first_page(&results).contains("were cold: Sync latency, Push latency, Burst of registrations."));
     assert!(!first_page(&collapse()).contains("were cold"), "load has a warm-up");
     results.measurements.retain(|row| row.target == "3xtandem");

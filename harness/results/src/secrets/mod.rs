@@ -14,6 +14,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use parking_lot::RwLock;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -24,8 +25,9 @@ pub use self::patterns::{is_secret_name, is_secret_property};
 /// What stands in place of a secret.
 pub const MASK: &str = "***";
 
-/// The passwords and tokens of the built-in API cases, one per line. They are public, and the scripts of those cases need them.
-const WELL_KNOWN: &str = include_str!("well-known.txt");
+/// The passwords and tokens of the built-in API cases, in all their spellings. They are public, and the scripts of those cases need them.
+static WELL_KNOWN: LazyLock<BTreeSet<String>> =
+    LazyLock::new(|| include_str!("well-known.txt").lines().flat_map(spellings).collect());
 
 /// A shorter value occurs in other texts by chance, so it is masked only after a secret name.
 const DISTINCTIVE_BYTES_MIN: usize = 6;
@@ -46,7 +48,7 @@ static REMEMBERED: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
 /// Masks this value from now on in everything that the process writes, also where no name precedes it.
 pub fn remember(secret: &str) {
     let secret = secret.trim();
-    if is_distinctive(secret) && !is_well_known(secret) {
+    if is_distinctive(secret) && !WELL_KNOWN.contains(secret) {
         REMEMBERED.write().extend(spellings(secret));
     }
 }
@@ -100,7 +102,7 @@ impl Masker {
     }
 
     fn may_be_shown(&self, value: &str) -> bool {
-        patterns::is_placeholder(value) || self.keeps_well_known && is_well_known(value)
+        patterns::is_placeholder(value) || self.keeps_well_known && WELL_KNOWN.contains(value)
     }
 
     /// The places of the secrets in a text, in order and without overlaps.
@@ -183,10 +185,6 @@ impl Masker {
 fn is_distinctive(value: &str) -> bool {
     let is_word = value.bytes().all(|byte| byte.is_ascii_lowercase());
     value.len() >= if is_word { DISTINCTIVE_WORD_BYTES_MIN } else { DISTINCTIVE_BYTES_MIN }
-}
-
-fn is_well_known(value: &str) -> bool {
-    WELL_KNOWN.lines().any(|known| spellings(known).iter().any(|spelling| spelling == value))
 }
 
 /// A value as it is, as it stands in a URL, and as it stands in JSON.
