@@ -5,47 +5,31 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, bail, ensure};
 
 use super::docker::fallback::{self, ImageCannotRun};
-use super::docker::{self, Container, Contents};
-use super::former::Source;
-use super::java;
 use super::kubernetes::{Namespace, Pod};
-use super::local::Process;
+use super::launcher::Launcher;
 use super::mariadb::MariaDb;
-use super::nacos::{self, Nacos};
-use super::options::{COMPAT, LaunchOptions, Mode, Network, ReferenceChoice};
-use super::ports::{CONSOLE_OFFSET, Ports};
-use super::process::{self, CommandLine};
-use super::reference::{Artifact, CacheState, DEFAULT_VERSION, FIRST_VERSION};
-use super::rnacos::Rnacos;
-use super::runtime::Runtime;
-use super::seat::{DISTRIBUTION_PROPERTIES, Seat, lines};
-use super::spec::{Kind, TargetSpec, is_first_generation};
-use super::tandem::Tandem;
-use super::{Cluster, Node, NodeKind, disclosure, is_of_jraft, nacos2, remote};
+use super::obtain::find_launchers;
+use super::options::{LaunchOptions, Mode, Network, ReferenceChoice};
+use super::ports::Ports;
+use super::process;
+use super::reference::DEFAULT_VERSION;
+use super::seat::{Seat, lines};
+use super::spec::{Kind, TargetSpec};
+use super::{Cluster, nacos2, remote};
 use crate::guard::Guard;
-use crate::nemesis::{self, Clocks};
+use crate::nemesis;
 use crate::network::{Endpoint, Fabric};
 use crate::recorder::{Recorder, Wire};
 
 /// Context path of everything this harness starts.
 pub(super) const CONTEXT_PATH: &str = "/nacos";
 
-const CONSOLE_PORT: &str = "nacos.console.port";
-
 /// Address by which other members know a recorded node, and the address on which it listens.
 const KNOWN_IP: &str = "127.0.0.2";
 const LISTEN_IP: &str = "127.0.0.3";
-
-/// The server of a node: a program that runs as a process, or an image that runs as a container or a pod.
-pub(super) enum Launcher {
-    Tandem(Tandem),
-    Nacos(Nacos),
-    Rnacos(Rnacos),
-    Image { image: String, contents: Contents },
-}
 
 /// Starts a cluster and waits until every node is usable. After a failure nothing remains, except for the logs if
 /// [`LaunchOptions::keep_logs`] names a folder. If the official image cannot run, real Nacos comes from Maven, unless
@@ -79,7 +63,7 @@ async fn launch_once(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resu
     if is_nacos_2 || has_setup && options.with_mariadb {
         // The tables come from the jars, and only a process takes the time zone.
         ensure!(
-            options.reference != ReferenceChoice::Docker || !has_nacos(spec),
+            options.reference != ReferenceChoice::Docker || !spec.has_nacos(),
             "--reference docker cannot start {spec}, because its database needs the Maven artifacts or --nacos-home"
         );
         options.reference = ReferenceChoice::Maven;
@@ -129,10 +113,6 @@ async fn launch_once(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resu
     Ok(cluster)
 }
 
-fn has_nacos(spec: &TargetSpec) -> bool {
-    spec.node_kinds().any(|kind| matches!(kind, Kind::Nacos(_)))
-}
-
 /// The official images that the harness has chosen for `nacos` nodes, and that Maven can replace.
 fn optional_images<'a>(
     spec: &TargetSpec,
@@ -148,164 +128,6 @@ fn optional_images<'a>(
     };
     spec.node_kinds().zip(launchers).filter_map(image_of).collect()
 }
-
-/// Builds and downloads the servers of a target, so that a later launch begins at once. The launch reports what is
-/// missing.
-pub async fn obtain(spec: &TargetSpec, options: &LaunchOptions) {
-    let Ok(guard) = Guard::start(options.guard_program.as_deref()) else { return };
-    if let Err(error) = find_launchers(spec, options, &Arc::new(guard)).await {
-        tracing::debug!(%spec, error = format!("{error:#}"), "cannot be obtained");
-    }
-}
-
-// === launchers ===
-
-/// Finds one launcher per kind of node. Builds and downloads use this machine's own network.
-pub(super) async fn find_launchers(
-    spec: &TargetSpec,
-    options: &LaunchOptions,
-    guard: &Arc<Guard>,
-) -> anyhow::Result<Vec<Arc<Launcher>>> {
-    spec.check_members().map_err(|why| anyhow!(why))?;
-    let Network::Own { side, .. } = &options.network else { return find_launchers_here(spec, options, guard).await };
-    if !spec.is_of_processes() {
-        bail!("{spec} cannot be put into a network of its own: that is for nodes that are processes of this machine");
-    }
-    if options.record {
-        bail!("what members say to each other is recorded on the loopback, not in a network of their own");
-    }
-    ensure!(
-        options.reference != ReferenceChoice::Docker || !has_nacos(spec),
-        "--reference docker cannot give the nodes of {spec} a network of their own; `tandem fault --loopback` needs none"
-    );
-    let options = LaunchOptions { reference: ReferenceChoice::Maven, ..options.clone() };
-    let (spec, guard) = (spec.clone(), guard.clone());
-    side.outside(async move { find_launchers_here(&spec, &options, &guard).await }).await
-}
-
-async fn find_launchers_here(
-    spec: &TargetSpec,
-    options: &LaunchOptions,
-    guard: &Arc<Guard>,
-) -> anyhow::Result<Vec<Arc<Launcher>>> {
-    let mut launchers = Vec::with_capacity(spec.node_count());
-    for group in &spec.groups {
-        let launcher = Arc::new(find_launcher(&group.kind, options, guard).await?);
-        launchers.extend(std::iter::repeat_n(launcher, group.count));
-    }
-    Ok(launchers)
-}
-
-async fn find_launcher(kind: &Kind, options: &LaunchOptions, guard: &Arc<Guard>) -> anyhow::Result<Launcher> {
-    if let Some(kubernetes) = &options.kubernetes {
-        return kubernetes.image_of(kind).map(|(image, contents)| Launcher::Image { image, contents });
-    }
-    match kind {
-        Kind::Tandem => {
-            let (guard, progress) = (guard.clone(), options.progress.clone());
-            blocking(move || Tandem::find(&guard, progress.as_ref())).await.map(Launcher::Tandem)
-        }
-        Kind::Former(commit) => {
-            let (commit, guard, progress) = (commit.clone(), guard.clone(), options.progress.clone());
-            blocking(move || Tandem::former(&commit, &guard, progress.as_ref())).await.map(Launcher::Tandem)
-        }
-        Kind::Nacos(version) => find_nacos(version.clone(), options, guard).await,
-        Kind::Docker(image) => {
-            options.progress.status(&format!("looking for the image {image}"));
-            find_image(image.clone()).await
-        }
-        Kind::Rnacos(version) => {
-            let (version, guard, progress) = (version.clone(), guard.clone(), options.progress.clone());
-            let find = move || Rnacos::find(version.as_deref(), &guard, progress.as_ref());
-            blocking(find).await.map(Launcher::Rnacos)
-        }
-        Kind::Url(_) => {
-            bail!("a running server cannot become a member of a cluster that is started here; use {kind} alone")
-        }
-    }
-}
-
-/// Checks that the versions of a target are available on this machine, without downloading or building them.
-///
-/// # Errors
-/// When a version is not available.
-pub async fn check_versions(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<()> {
-    for group in &spec.groups {
-        if let Some(kubernetes) = options.kubernetes.as_ref().filter(|_| spec.urls().is_none()) {
-            kubernetes.image_of(&group.kind)?;
-            continue;
-        }
-        if let Kind::Former(commit) = &group.kind {
-            Source::find(commit)?;
-        }
-        let Kind::Nacos(Some(version)) = &group.kind else { continue };
-        if options.nacos_home.is_some() || Artifact::of(version).is_some() {
-            continue;
-        }
-        // An engine may have the image, or may pull it.
-        if options.reference == ReferenceChoice::Maven || docker::Engine::connect().await.is_err() {
-            return Err(nacos::unknown(version)).with_context(|| format!("the target {spec}"));
-        }
-    }
-    Ok(())
-}
-
-/// What to install, if one of these kinds is real Nacos and this machine cannot start it.
-pub async fn missing_tools(kinds: &[&Kind], options: &LaunchOptions) -> Option<String> {
-    let artifact = |kind: &&Kind| match kind {
-        Kind::Nacos(version) => Artifact::of(version.as_deref().unwrap_or(FIRST_VERSION)),
-        _ => None,
-    };
-    let artifacts: Vec<_> = kinds.iter().filter_map(artifact).collect();
-    if artifacts.is_empty() || options.kubernetes.is_some() || options.reference == ReferenceChoice::Docker {
-        return None;
-    }
-    let is_absent = |it: &&Artifact| matches!(it.cache_state(), Ok(CacheState::Absent));
-    let needs_maven = options.nacos_home.is_none() && artifacts.iter().any(is_absent);
-    let has_tools = java::Java::find().is_ok() && (!needs_maven || java::ask("mvn".as_ref(), &["-version"]).is_ok());
-    let may_use_image = options.nacos_home.is_none() && options.reference != ReferenceChoice::Maven;
-    let can_start = has_tools || may_use_image && docker::Engine::connect().await.is_ok();
-    (!can_start).then(|| format!("Real Nacos cannot start here: {}.", java::ADVICE))
-}
-
-/// Finds real Nacos: first in the given distribution, then as the official image, then as Maven artifacts.
-async fn find_nacos(version: Option<String>, options: &LaunchOptions, guard: &Arc<Guard>) -> anyhow::Result<Launcher> {
-    let image = format!("nacos/nacos-server:{}", docker::official_tag(version.as_deref().unwrap_or(FIRST_VERSION)));
-    if options.nacos_home.is_none() && options.reference == ReferenceChoice::Docker {
-        return find_image(image).await;
-    }
-    let may_use_image = options.nacos_home.is_none() && options.reference == ReferenceChoice::Auto;
-    // A machine without an engine is usual, and worth no message.
-    if may_use_image && fallback::failure_of(&image).is_none() && docker::Engine::connect().await.is_ok() {
-        match find_image(image.clone()).await {
-            Ok(launcher) => return Ok(launcher),
-            Err(error) if fallback::record_failure(&image, &error, options.progress.as_ref()) => {}
-            Err(error) => return Err(error),
-        }
-    }
-    let (options, guard) = (options.clone(), guard.clone());
-    let found = blocking(move || Nacos::find(version.as_deref(), &options, &guard)).await.map(Launcher::Nacos);
-    match fallback::failure_of(&image) {
-        Some(reason) => {
-            found.with_context(|| format!("the image {image} cannot run ({reason}), and the fallback to Maven failed"))
-        }
-        None => found,
-    }
-}
-
-/// Finds an image, and pulls it if necessary. Containers that earlier runs left behind are removed first.
-async fn find_image(image: String) -> anyhow::Result<Launcher> {
-    let engine = docker::Engine::connect().await?;
-    docker::sweep(&engine).await;
-    let contents = docker::contents(&engine, &image).await?;
-    Ok(Launcher::Image { image, contents })
-}
-
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> anyhow::Result<T> + Send + 'static) -> anyhow::Result<T> {
-    tokio::task::spawn_blocking(work).await.context("a launcher panicked")?
-}
-
-// === start ===
 
 /// Directory, ports and guard of a cluster without nodes yet.
 fn prepare(spec: &TargetSpec, options: &LaunchOptions, guard: Arc<Guard>) -> anyhow::Result<Cluster> {
@@ -502,169 +324,4 @@ fn log_tails(seats: &[Seat]) -> String {
         .flatten()
         .collect::<Vec<_>>()
         .join("\n")
-}
-
-impl Launcher {
-    fn ip(&self) -> &'static str {
-        match self {
-            Self::Nacos(nacos) => nacos::ip_for(&nacos.version),
-            Self::Image { contents, .. } => nacos::ip_for(&contents.version),
-            Self::Tandem(_) | Self::Rnacos(_) => nacos::ip_for(""),
-        }
-    }
-
-    fn is_tandem(&self) -> bool {
-        matches!(self, Self::Tandem(_) | Self::Image { contents: Contents { kind: NodeKind::Tandem, .. }, .. })
-    }
-
-    /// The version that a Tandem node responds as beside this server, if that is real Nacos.
-    fn official_version(&self) -> Option<&str> {
-        let version = match self {
-            Self::Nacos(nacos) => &nacos.version,
-            Self::Image { contents, .. } if contents.kind == NodeKind::Nacos => &contents.version,
-            _ => return None,
-        };
-        Some(if is_first_generation(version) { FIRST_VERSION } else { version })
-    }
-
-    /// Whether the server needs a leader of its JRaft groups to start, like real Nacos.
-    pub(super) fn has_own_consensus(&self) -> bool {
-        match self {
-            Self::Nacos(nacos) => is_of_jraft(&nacos.version),
-            Self::Image { contents, .. } => contents.kind == NodeKind::Nacos && is_of_jraft(&contents.version),
-            Self::Tandem(_) | Self::Rnacos(_) => false,
-        }
-    }
-
-    pub(super) fn base_properties(&self) -> &'static [(&'static str, &'static str)] {
-        match self {
-            Self::Nacos(nacos) => nacos.base_properties(),
-            Self::Tandem(_) | Self::Image { .. } => &DISTRIBUTION_PROPERTIES,
-            Self::Rnacos(_) => &[],
-        }
-    }
-
-    /// Starts a node for a cluster, in the runtime that suits both.
-    pub(super) async fn start(
-        &self,
-        seat: &Seat,
-        first_members: Option<&BTreeSet<String>>,
-        options: &LaunchOptions,
-        cluster: &Cluster,
-    ) -> anyhow::Result<(Node, Box<dyn Runtime>)> {
-        let guard = cluster.guard.as_ref().context("a cluster without a guard cannot start anything")?;
-        let mut node = self.describe(seat, options)?;
-        let runtime: Box<dyn Runtime> = if let Self::Image { image, contents } = self {
-            ensure!(!options.record, "what containers say to each other cannot be recorded");
-            node.settings = Some(disclosure::of_container(&docker::variables(contents, seat, options)?, seat));
-            match &cluster.namespace {
-                Some(namespace) => Box::new(Pod::create(namespace, image, contents, seat, options).await?),
-                None => Box::new(Container::create(image, contents, seat, first_members, options, guard).await?),
-            }
-        } else {
-            let command = self.command(seat, options, cluster)?;
-            let defaults = if let Self::Nacos(nacos) = self { nacos.official_settings(seat) } else { Vec::new() };
-            node.settings = Some(disclosure::of_process(node.kind, &command, seat, &defaults));
-            Box::new(Process::spawn(command, guard)?)
-        };
-        node.pid = runtime.pid();
-        Ok((node, runtime))
-    }
-
-    /// The command of a node that is a process.
-    pub(super) fn command(
-        &self,
-        seat: &Seat,
-        options: &LaunchOptions,
-        cluster: &Cluster,
-    ) -> anyhow::Result<CommandLine> {
-        let fabric = cluster.fabric.as_ref();
-        let mut command = match self {
-            Self::Tandem(tandem) => tandem.command(seat),
-            Self::Nacos(nacos) => nacos.command(seat),
-            Self::Rnacos(rnacos) => rnacos.command(seat, options)?,
-            Self::Image { image, .. } => bail!("{image} is no program of this machine"),
-        };
-        if let Some(setup) = &options.setup {
-            // A Tandem node must learn the zone of 2.x and 3.x members. Beside 1.4, its operator gives it theirs.
-            let zone =
-                if matches!(self, Self::Nacos(_)) || !cluster.is_nacos_2() { setup.jvm_zone.as_str() } else { "UTC" };
-            command.variables.push(("TZ".into(), zone.into()));
-        }
-        if let Network::Own { clocks: Clocks::Settable, .. } = &options.network {
-            nemesis::set_clock(&seat.home, 0)?;
-            command.variables.extend(nemesis::clock_variables(&seat.home).map_err(|why| anyhow!(why))?);
-        }
-        if let (Self::Tandem(_), Some(fabric)) = (self, fabric) {
-            // The harness changes leaders and switches from an address that is in no member list.
-            command.args.push(format!("-Dtandem.peer.trusted={}", fabric.address(Endpoint::Clients)).into());
-        }
-        let names_port = options.properties_of(seat.index).any(|(key, _)| key == CONSOLE_PORT);
-        if self.opens_console(seat, options) {
-            // Java takes its flags before the main class.
-            let at = if matches!(self, Self::Nacos(_)) { 0 } else { command.args.len() };
-            command.args.insert(at, format!("-D{CONSOLE_PORT}={}", seat.port + CONSOLE_OFFSET).into());
-        } else if matches!(self, Self::Tandem(_)) && self.is_of_nacos_3(seat, options) && !names_port {
-            // All nodes would want the port 8080, which the run has not reserved.
-            command.args.push("-Dnacos.deployment.type=server".into());
-        }
-        command.namespace = fabric.and_then(|fabric| fabric.namespace(seat.index)).cloned();
-        Ok(command)
-    }
-
-    /// Whether a node is Nacos 3, or a process that stands in for it.
-    fn is_of_nacos_3(&self, seat: &Seat, options: &LaunchOptions) -> bool {
-        match self {
-            Self::Nacos(nacos) => nacos.version.starts_with("3."),
-            Self::Tandem(_) => {
-                options.properties_of(seat.index).any(|(key, version)| key == COMPAT && version.starts_with("3."))
-            }
-            Self::Image { contents, .. } => contents.is_nacos_3(),
-            Self::Rnacos(_) => false,
-        }
-    }
-
-    fn opens_console(&self, seat: &Seat, options: &LaunchOptions) -> bool {
-        let lacks_port = match self {
-            Self::Tandem(tandem) => tandem.is_former(),
-            // Only the launcher of the Maven artifacts starts the console by its port.
-            _ => options.nacos_home.is_some(),
-        };
-        options.with_console && self.is_of_nacos_3(seat, options) && !lacks_port
-    }
-
-    /// A node before its start.
-    pub(super) fn describe(&self, seat: &Seat, options: &LaunchOptions) -> anyhow::Result<Node> {
-        let (kind, version, mut launch, artifact) = match self {
-            Self::Tandem(tandem) => (NodeKind::Tandem, &tandem.version, tandem.launch(), tandem.artifact()),
-            Self::Nacos(nacos) => (NodeKind::Nacos, &nacos.version, nacos.launch(seat), nacos.artifact()),
-            Self::Rnacos(rnacos) => (NodeKind::Rnacos, &rnacos.version, "process".to_owned(), rnacos.artifact()),
-            Self::Image { contents, .. } => {
-                (contents.kind, &contents.version, contents.launch.to_owned(), contents.artifact.clone())
-            }
-        };
-        let is_former = matches!(self, Self::Tandem(tandem) if tandem.is_former());
-        let stated = options.properties_of(seat.index).filter(|(key, _)| *key == COMPAT).last();
-        if let Some((_, version)) = stated.filter(|_| kind == NodeKind::Tandem && !is_former) {
-            let key = if options.properties.contains_key(nacos2::MEMBER_OF) { nacos2::MEMBER_OF } else { COMPAT };
-            launch = format!("{launch}, with {key}={version}");
-        }
-        if let Some(setup) = options.setup.as_ref().filter(|_| !matches!(self, Self::Image { .. })) {
-            launch = format!("{launch}, set-up {setup}");
-        }
-        Ok(Node {
-            kind,
-            version: version.clone(),
-            launch,
-            artifact,
-            storage: disclosure::storage(kind, version, seat, options),
-            settings: None,
-            is_former,
-            address: seat.address(),
-            context_path: CONTEXT_PATH.to_owned(),
-            access: seat.access.clone(),
-            pid: None,
-            logs: Some(seat.logs()),
-        })
-    }
 }

@@ -4,6 +4,7 @@
 //! when it is shut down or dropped. If the harness is killed, its guard process does it.
 //!
 //! - [`spec`]: the grammar; `options`: launch options; [`launch()`]: starts a cluster from both
+//! - `obtain`: finds, builds or downloads the servers; `launcher`: starts one node
 //! - `remote`: clusters that run already; `access`: protocol and credentials; `inventory`: reads what a node holds;
 //!   `guest`: removes the harness' data at a cluster that lives on; `users`: whether others use it; `secrets`, `kept_logs`: keep passwords out of command lines and logs
 //! - `tandem`, `nacos`, `rnacos`: what a node is, one product each; `former` serves `tandem`, `reference` and `java` serve
@@ -41,6 +42,7 @@ pub mod java;
 mod kept_logs;
 pub mod kubernetes;
 mod launch;
+mod launcher;
 mod local;
 mod log_mark;
 pub mod mariadb;
@@ -49,6 +51,7 @@ pub mod nacos;
 pub mod nacos2;
 pub mod nemesis;
 pub mod network;
+mod obtain;
 pub mod options;
 pub mod ports;
 pub mod process;
@@ -72,10 +75,9 @@ pub mod users;
 mod wait;
 
 pub use hang::HangWatch;
-pub use launch::check_versions;
-pub use launch::missing_tools;
-pub use launch::{launch, obtain};
+pub use launch::launch;
 pub use log_mark::LogMark;
+pub use obtain::{check_versions, missing_tools, obtain};
 pub use options::{KEEP, LaunchOptions, Mode, Network, ReferenceChoice};
 pub use progress::{Progress, Silent, Step};
 pub use reference::cache_dir;

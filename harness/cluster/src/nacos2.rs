@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use anyhow::Result;
 
-use super::launch::{Launcher, find_launchers};
+use super::launcher::Launcher;
 use super::mariadb::{MariaDb, PLATFORM};
 use super::network::Endpoint;
+use super::obtain::find_launchers;
 use super::options::COMPAT;
 use super::setup::Setup;
 use super::spec::Kind;

@@ -8,7 +8,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, ensure};
 
-use super::launch::{Launcher, find_launchers, home};
+use super::launch::home;
+use super::launcher::Launcher;
+use super::obtain::find_launchers;
 use super::options::LaunchOptions;
 use super::ports::Ports;
 use super::seat::{Seat, lines};
