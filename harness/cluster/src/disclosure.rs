@@ -1,4 +1,4 @@
-//! What a report says about the set-up of a node: its storage, and every setting that the harness has given it.
+//! Describes the set-up of a node for reports: its storage, and every setting that the harness has given it.
 //!
 //! The settings are read from the command and the files with which the node really starts. Only what is known to be a
 //! default, an address, a port or a folder is left out, so a new setting is listed without a change here.
@@ -61,9 +61,12 @@ pub(super) fn storage(kind: NodeKind, version: &str, seat: &Seat, options: &Laun
 
 /// The settings of a node that is a process, without those in `defaults`.
 pub(super) fn of_process(kind: NodeKind, command: &CommandLine, seat: &Seat, defaults: &[String]) -> Vec<String> {
-    let file = std::fs::read_to_string(seat.home.join("conf/application.properties")).unwrap_or_default();
-    // r-nacos does not read this file.
-    let properties = file.lines().filter(|_| kind != NodeKind::Rnacos).map(str::to_owned);
+    let file = match kind {
+        // r-nacos reads no file of properties.
+        NodeKind::Rnacos => String::new(),
+        _ => std::fs::read_to_string(seat.home.join("conf/application.properties")).unwrap_or_default(),
+    };
+    let properties = file.lines().map(str::to_owned);
     let arguments = command.args.iter().map(|argument| argument.to_string_lossy().into_owned());
     let flags = arguments.filter(|word| word.starts_with("-X") || word.starts_with('-') && word.contains('='));
     let variables = command.variables.iter().map(|(name, value)| format!("{}={}", name.display(), value.display()));

@@ -21,7 +21,7 @@ enum Image {
     CannotBePulled,
     EndsAtOnce,
     NeverListens,
-    /// Its first process is a shell, whose child is a server.
+    /// The container's first process is a shell, whose child is a server.
     ServesBelowShell,
 }
 

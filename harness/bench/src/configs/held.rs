@@ -54,7 +54,8 @@ impl Experiment for Held {
             ensure!(shares_configurations(session.cluster), NotMeasured::NoSharedConfigurations);
             // The HTTP client keeps a second descriptor of each socket, to abort a request.
             let files_each = if session.api().protocol == Protocol::Grpc { 1 } else { 2 };
-            let (count, files) = (self.0, self.0 * files_each);
+            let count = self.0;
+            let files = count * files_each;
             let has_files = bulk::allow_connections(files).is_ok();
             ensure!(has_files, "{count} listeners need more than {files} open files; raise the limit (ulimit -Hn)");
             let ids = ["few", "others"].map(|name| format!("{}-{}-{name}", session.tag, TOLD.name));

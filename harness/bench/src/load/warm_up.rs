@@ -101,7 +101,8 @@ pub(crate) async fn run(session: &Session<'_>, plan: LoadPlan, period: Duration,
 
 /// Whether two periods had similar numbers of responses.
 fn are_similar(one: u64, other: u64) -> bool {
-    let (fewer, more) = (one.min(other), one.max(other));
+    let fewer = one.min(other);
+    let more = one.max(other);
     fewer > 0 && fewer as f64 >= more as f64 * (1.0 - STEADY_SHARE)
 }
 

@@ -101,7 +101,8 @@ impl Experiment for Requests {
     }
 
     fn length(&self, _has_timers: bool) -> Duration {
-        let (requests, placing) = (80, Duration::from_secs(20));
+        let requests = 80;
+        let placing = Duration::from_secs(20);
         let usual_warm_up = self.load.warm_up.min(WARM_UP_PERIOD * 4);
         (usual_warm_up + self.load.saturation) * requests + placing
     }

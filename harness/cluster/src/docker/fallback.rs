@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::Progress;
 
-/// What the first attempt with an image has shown.
+/// The outcome of the first attempt with an image.
 enum Attempt {
     Ran,
     /// The reason, in one line.

@@ -167,7 +167,7 @@ impl Inventory {
             reports_standalone_mode: MODE_FIELDS.iter().any(|field| state[field] == "standalone"),
             is_open: dialect == Dialect::V1 && state["auth_enabled"] == "false",
             failures: AtomicUsize::new(0),
-            watch: watch.filter(|_| lost.is_none()),
+            watch: if lost.is_none() { watch } else { None },
             lost: Mutex::new(lost),
         };
         // As Nacos 1.4, Tandem does not tell its name. But official nodes of that version have no `/v3`.

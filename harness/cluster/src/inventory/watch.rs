@@ -68,13 +68,14 @@ impl Watch {
         self.state.has_hung.is_cancelled().then(|| self.state.hang())
     }
 
-    /// Waits for as long as the node works, and returns why it counts as hanging. It runs beside a request.
+    /// Waits for as long as the node works, and returns why it counts as hanging. The caller runs this concurrently with a request.
     pub(super) async fn until_hang(&self) -> String {
         let state = &self.state;
         while state.has_hung.run_until_cancelled(sleep(SLOW_AFTER)).await.is_some() {
             let is_slow = state.last_reply.lock().elapsed() >= SLOW_AFTER;
             if is_slow && !state.was_reported_as_slow.swap(true, Relaxed) {
-                let (address, seconds) = (&state.address, SLOW_AFTER.as_secs());
+                let address = &state.address;
+                let seconds = SLOW_AFTER.as_secs();
                 state.notify(format!(
                     "{address} responds to probes, but has completed no request for {seconds} s. Waiting for it."
                 ));
@@ -90,7 +91,7 @@ impl State {
     }
 
     fn notify(&self, notice: String) {
-        // The result names the node too, so a notice may be dropped when nobody reads it.
+        // The result names the node too, so a notice may be dropped when the channel is full or closed.
         let _ = self.notices.try_send(notice);
     }
 }

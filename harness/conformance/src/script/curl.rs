@@ -132,7 +132,7 @@ fn word(text: &str) -> String {
     text.split(VARIABLE_MARK).enumerate().map(piece).collect()
 }
 
-/// The format for which `printf` writes these bytes. It needs no further quoting within single quotes.
+/// The format for which `printf` writes these bytes. The format needs no further quoting within single quotes.
 fn printf_format(bytes: &[u8]) -> String {
     let is_literal = |byte: u8| byte.is_ascii_alphanumeric() || b" \"./:;=_".contains(&byte);
     let escaped = |&byte: &u8| if is_literal(byte) { char::from(byte).to_string() } else { format!("\\{byte:03o}") };
@@ -151,7 +151,7 @@ mod tests {
         case
     }
 
-    /// What a script prints when `curl` is this shell function.
+    /// The output of a script when `curl` is this shell function.
     fn printed(curl: &str, steps: &[&Case]) -> Vec<u8> {
         let script = format!("curl() {{ {curl}; }}\n{}", script(steps).unwrap());
         Command::new("sh").args(["-c", &script]).output().unwrap().stdout

@@ -68,7 +68,7 @@ impl Identity {
     }
 }
 
-/// Who responds at an address.
+/// The result of probing an address.
 #[derive(Debug)]
 pub(super) enum Responder {
     /// No probe got a description.

@@ -5,7 +5,7 @@
 //!
 //! # Layout
 //! - `item`: what is compared
-//! - `identity`: who responds at an address; `roll`: who the nodes are
+//! - `identity`: identifies the node at an address; `roll`: finds the nodes to compare
 //! - `reader`: one of them, with its [inventory](tandem_targets::inventory)
 //! - `lists` finds units with it; `configs`, `services` and `cluster` read them
 //! - `access_log`: the requests in a log; `replay` compares their responses

@@ -49,7 +49,7 @@ fn whole(server: &Server<'_>, conformance: &Conformance, level: Level, page: &st
         blocks.extend(upgrade::blocks(server, conformance, page).into_iter().filter(|_| level == Level::Meaning));
     } else {
         let causes = causes(server, level, page, CAUSES_MAX);
-        blocks.extend((!causes.is_empty()).then(|| Block::folded("What to mend first", causes)));
+        blocks.extend((!causes.is_empty()).then(|| Block::folded("What to fix first", causes)));
     }
     blocks
 }

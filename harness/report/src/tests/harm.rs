@@ -61,7 +61,7 @@ fn a_missing_permission_check_and_a_lost_deletion_come_before_frequent_differenc
     let (results, worst) = (results(true), ["permission not checked", "lost deletion", "hosts.weight"]);
     let all = [&worst[..], &["cacheMillis"]].concat();
     assert_in_order(&compatibility_text(&results, false), &all);
-    assert_in_order(super::html(&results).split("What to mend first").nth(1).unwrap(), &all);
+    assert_in_order(super::html(&results).split("What to fix first").nth(1).unwrap(), &all);
     let page = markdown(&results);
     let first_page = page.split("What stops working").nth(1).unwrap().split("###").next().unwrap();
     assert_in_order(first_page, &[&worst[..], &["Other causes: 20 further requests"]].concat());
