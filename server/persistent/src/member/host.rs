@@ -29,7 +29,7 @@ use tandem_raft::{Configuration, Index, PeerId};
 use tokio::net::TcpListener;
 
 use super::identity::Identity;
-use super::{PORT_OFFSET, RAFT_META_DATA, admission};
+use super::{GROUPS_WITH_LOG, PORT_OFFSET, RAFT_META_DATA, admission};
 use crate::cluster_id::ClusterId;
 use crate::disk::folder::Folder;
 use crate::replica::digest::Digest;
@@ -226,7 +226,10 @@ impl RaftHost {
         tasks.keep("raft metadata", Arc::clone(&this).report());
         let (host, all) = (Arc::clone(&this), tasks.clone());
         tasks.keep("raft membership", async move {
-            join_all(host.groups.iter().map(async |it| tokio::join!(host.found(it), host.follow(it, &all)))).await;
+            let maintain = async |group: &HostedGroup| {
+                tokio::join!(host.found(group), host.follow(group, &all), host.end_stalled_elections(&group.raft))
+            };
+            join_all(host.groups.iter().map(maintain)).await;
         });
         this
     }
@@ -312,6 +315,11 @@ impl RaftHost {
             let is_voter = |status: Status| status.leader.is_some() && status.configuration.contains(&self.me);
             if says_log && self.required().all(|group| is_voter(group.raft.status())) {
                 self.members.say(HAS_LOG, true.to_string().into());
+            }
+            if self.members.is_of_nacos_2() {
+                let with_log = self.groups.iter().filter(|group| group.raft.status().has_entries);
+                let names: Vec<&str> = with_log.map(|group| group.raft.name()).collect();
+                self.members.say(GROUPS_WITH_LOG, names.join(",").into());
             }
             let groups: serde_json::Map<_, _> = self.groups.iter().map(HostedGroup::described).collect();
             self.members.say(RAFT_META_DATA, json!({"metaDataMap": groups}));

@@ -18,6 +18,7 @@
 //! - [`identity`]: keeps the data of different clusters apart
 //! - `carry_over`: turns the log of a standalone node into that of a cluster member
 //! - `founding`: begins a group; `membership`: keeps the voters in line with the member list
+//! - `stalled_election`: lets members without a complete log vote when no leader can be elected otherwise
 //! - `leaving`: gives up leadership and vote before the node stops
 //! - `naming_group`: what only [`GroupMember`] needs; [`formats`]: which data formats its members can apply
 
@@ -32,6 +33,7 @@ pub mod identity;
 mod leaving;
 mod membership;
 mod naming_group;
+mod stalled_election;
 mod stored;
 
 use std::sync::{Arc, Weak};
@@ -83,6 +85,8 @@ const CATCH_UP_MAX: Duration = Duration::from_millis(250);
 const APPLIED_MAX: Duration = Duration::from_millis(500);
 /// Key in the `extendInfo` of member reports: leader, voters and term of each group (compat/spec/jraft.md §1).
 const RAFT_META_DATA: &str = "raftMetaData";
+/// Key in the `extendInfo` of member reports: the groups in which the member has entries, separated by commas.
+const GROUPS_WITH_LOG: &str = "tandemGroupsWithLog";
 
 /// This node as a member of the group.
 #[derive(Debug)]

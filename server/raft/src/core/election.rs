@@ -23,7 +23,7 @@ use rand::RngExt;
 
 use super::leader::Leadership;
 use super::member::{Flaw, Member, Part};
-use super::message::{CallId, LogId, NoAnswer, Output, RaftError, Request, Response, Ticket, VoteRequest};
+use super::message::{CallId, NoAnswer, Output, RaftError, Request, Response, Ticket, VoteRequest};
 use super::progress::{Outgoing, Purpose};
 use super::store::{Store, StoreError};
 use super::types::{PeerId, Term};
@@ -75,12 +75,17 @@ impl Member {
     /// Asks whether this member could win an election. The term does not change.
     fn pre_vote(&mut self) {
         // While a snapshot is being installed, the known configuration may be outdated.
-        if self.installing.is_some() || !self.may_stand() {
+        if self.installing.is_some() {
             return;
         }
         self.drop_calls(|purpose| matches!(purpose, Purpose::PreVote | Purpose::Vote));
+        if !self.may_stand() {
+            // These pre-votes only show the other members how far this log reaches.
+            self.part = Part::Follower { pre_votes: None };
+            return self.ask_for_votes(self.surveyed_members(), Purpose::PreVote);
+        }
         self.part = Part::Follower { pre_votes: Some(vec![self.me.clone()]) };
-        self.ask_for_votes(true);
+        self.ask_for_votes(self.voters_but_me(), Purpose::PreVote);
         self.count_pre_votes();
     }
 
@@ -90,14 +95,14 @@ impl Member {
         // A member without a log may stand as well: only members without a log vote for it, and that is how a group
         // begins.
         let is_incomplete = self.hard.newcomer && self.log.last() > 0;
-        !is_incomplete
+        (!is_incomplete || self.is_newest_log(self.log.last_id()))
             && self.log.configurations_since(self.commit).any(|configuration| configuration.contains(&self.me))
     }
 
-    fn ask_for_votes(&mut self, pre_vote: bool) {
+    fn ask_for_votes(&mut self, members: Vec<PeerId>, purpose: Purpose) {
+        let pre_vote = purpose == Purpose::PreVote;
         let term = self.hard.term + u64::from(pre_vote);
-        let purpose = if pre_vote { Purpose::PreVote } else { Purpose::Vote };
-        for to in self.voters_but_me() {
+        for to in members {
             let vote = VoteRequest { from: self.me.clone(), term, last: self.log.last_id(), pre_vote };
             let outgoing = Outgoing { to, sent_ms: self.now_ms, purpose };
             let (after, timeout_ms) = (self.ticket, self.election_timeout_ms());
@@ -124,7 +129,7 @@ impl Member {
         self.set_term(self.hard.term + 1, Some(self.me.clone()));
         self.part = Part::Candidate { votes: Vec::new(), vote: self.ticket };
         self.rearm_election();
-        self.ask_for_votes(false);
+        self.ask_for_votes(self.voters_but_me(), Purpose::Vote);
     }
 
     /// Counts the own vote once it is durable, like the votes of others.
@@ -227,31 +232,38 @@ impl Member {
         self.calls.retain(|_, outgoing| !which(outgoing.purpose));
     }
 
-    fn may_lead(&self, last: LogId) -> bool {
-        if self.hard.newcomer && last.index > 0 {
+    /// Whether the log of a candidate is new enough for the vote of this member.
+    fn may_lead(&self, vote: &VoteRequest) -> bool {
+        if self.survey_supports(vote) {
+            return true;
+        }
+        if self.hard.newcomer && vote.last.index > 0 {
             return false;
         }
-        last >= self.log.last_id() || self.is_broken(Flaw::VoteForOlderLog)
+        vote.last >= self.log.last_id() || self.is_broken(Flaw::VoteForOlderLog)
+    }
+
+    /// Whether a candidate belongs to the group. A member without a log may not know the voters.
+    fn knows_candidate(&self, vote: &VoteRequest) -> bool {
+        self.log.configuration().contains(&vote.from) || self.survey_supports(vote)
     }
 
     pub(super) fn on_pre_vote(&mut self, call: CallId, vote: &VoteRequest) {
+        self.note_pre_vote(vote);
         let silence = self.now_ms.saturating_sub(self.leader_heard_ms);
         let led = match self.part {
             // A leader without a majority steps down before this.
             Part::Leader(_) => true,
             _ => self.leader.is_some() && silence < self.options.timing.election_ms,
         };
-        let granted = self.log.configuration().contains(&vote.from)
-            && !led
-            && vote.term >= self.hard.term
-            && self.may_lead(vote.last);
+        let granted = self.knows_candidate(vote) && !led && vote.term >= self.hard.term && self.may_lead(vote);
         self.reply(call, Response::Vote { term: self.hard.term, granted });
     }
 
     /// Official members vote for any candidate. A candidate outside the group cannot have won its pre-vote, so it gets
     /// no vote here, and its term is ignored.
     pub(super) fn on_vote(&mut self, call: CallId, vote: VoteRequest) {
-        if !self.log.configuration().contains(&vote.from) {
+        if !self.knows_candidate(&vote) {
             return self.reply(call, Response::Vote { term: self.hard.term, granted: false });
         }
         if vote.term > self.hard.term {
@@ -259,7 +271,7 @@ impl Member {
         }
         if vote.term == self.hard.term {
             let free = self.hard.voted_for.is_none() || self.is_broken(Flaw::VoteTwice);
-            if free && self.may_lead(vote.last) && !matches!(self.part, Part::Leader(_)) {
+            if free && self.may_lead(&vote) && !matches!(self.part, Part::Leader(_)) {
                 self.step_down(vote.term, "it votes for another");
                 self.set_term(vote.term, Some(vote.from.clone()));
             }
@@ -292,7 +304,7 @@ impl Member {
 #[cfg(test)]
 mod tests {
     use super::super::memory::MemoryStore;
-    use super::super::message::{AppendKind, AppendRequest, Input};
+    use super::super::message::{AppendKind, AppendRequest, Input, LogId};
     use super::super::options::{Options, Timing};
     use super::super::script::Script;
     use super::super::store::Change;

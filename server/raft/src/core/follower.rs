@@ -26,6 +26,7 @@ impl Member {
         }
         self.leader_heard_ms = self.now_ms;
         self.leaderless_terms = 0;
+        self.log_survey = None;
         self.rearm_election();
         None
     }

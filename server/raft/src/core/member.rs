@@ -11,6 +11,7 @@ use rand::rngs::SmallRng;
 
 use super::leader::Leadership;
 use super::log::Log;
+use super::log_survey::LogSurvey;
 use super::message::{CallId, Input, Output, RaftError, Request, Response, Role, Status, Ticket};
 use super::options::Options;
 use super::progress::Outgoing;
@@ -73,6 +74,7 @@ pub struct Member {
     pub(super) election_due_ms: u64,
     /// The terms that this member has entered since it last knew a leader.
     pub(super) leaderless_terms: u32,
+    pub(super) log_survey: Option<LogSurvey>,
     pub(super) calls: BTreeMap<CallId, Outgoing>,
     next_call: CallId,
     /// The number of the last batch of changes, which may still be incomplete.
@@ -89,9 +91,6 @@ pub struct Member {
     #[cfg(test)]
     pub(super) flaw: Option<Flaw>,
 }
-
-/// How much longer a member without a log waits before an election, so that a member with a log can win.
-const RESTORE_MS: u64 = 60_000;
 
 impl Member {
     /// Loads a member. `initial` are the voters if the store contains none, and `seed` determines the randomness.
@@ -132,6 +131,7 @@ impl Member {
             loaded_ms: now_ms,
             election_due_ms: 0,
             leaderless_terms: 0,
+            log_survey: None,
             calls: BTreeMap::new(),
             // Answers to calls before a restart must not count for calls after it.
             next_call: seed << 20,
@@ -219,12 +219,8 @@ impl Member {
                 }
                 Ok(())
             }
-            Input::Restore(voters) => {
-                if self.log.found(voters) {
-                    self.has_caught_up();
-                    self.rearm_election();
-                    self.election_due_ms += RESTORE_MS;
-                }
+            Input::SurveyLogs(members) => {
+                self.survey_logs(members);
                 Ok(())
             }
             Input::Found(voters) => {
@@ -295,6 +291,7 @@ impl Member {
             leader: self.leader.clone(),
             configuration: self.log.configuration().clone(),
             is_newcomer: self.hard.newcomer,
+            has_entries: self.log.last() > 0,
         }
     }
 

@@ -242,9 +242,8 @@ pub(crate) enum Input {
     Timing(Timing),
     /// Founds the group with these voters. No effect on a member with a log or with voters.
     Found(Configuration),
-    /// Restores a group that lost its majority. This member has no log: it votes for the member that has one, and
-    /// stands for election itself only when no other member does.
-    Restore(Configuration),
+    /// Lets a member without a complete log vote for the newest log, once it knows the logs of all these members.
+    SurveyLogs(Vec<PeerId>),
 }
 
 /// The outcome of a proposal.
@@ -328,4 +327,6 @@ pub struct Status {
     /// Whether the member started without a log and has not received all committed entries. Its configuration may be
     /// outdated, and it votes only for members without a log.
     pub is_newcomer: bool,
+    /// Whether the member has received or written any entry.
+    pub has_entries: bool,
 }

@@ -6,7 +6,7 @@
 //! - [`options`]: timeouts and limits
 //! - [`store`]: interfaces of the log, the snapshots and the state machine
 //! - [`member`]: one member, which handles one input at a time. Its parts: `election`, `follower`, `leader` (with
-//!   `progress`), `newcomer` (has no log, or lost it), `reads`, `membership`, `plausible` (refuses impossible
+//!   `progress`), `newcomer` (has no log, or lost it) with `log_survey`, `reads`, `membership`, `plausible` (refuses impossible
 //!   requests), and `log` (what the member knows of its log)
 //! - [`reconcile`]: makes log and snapshot agree after a crash
 //! - `simulation`: members in simulated worlds with faults, for tests; `script`: one member in a test
@@ -15,6 +15,7 @@ mod election;
 mod follower;
 mod leader;
 mod log;
+mod log_survey;
 pub mod member;
 mod membership;
 pub(crate) mod memory;

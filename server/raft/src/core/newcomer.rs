@@ -6,6 +6,8 @@
 //! | votes | only for candidates without a log, which is how a group begins |
 //! | stands for election | only as long as it has no log at all |
 //! | is an ordinary member again | once its log reaches everything that any leader has reported as committed, and ends with an entry of the present term |
+//!
+//! If these rules leave a group without a leader, a [survey of all logs](super::log_survey) relaxes the first two.
 
 use super::member::Member;
 use super::store::Change;
@@ -21,6 +23,7 @@ impl Member {
 
     /// Makes a newcomer an ordinary member.
     pub(super) fn has_caught_up(&mut self) {
+        self.log_survey = None;
         if self.hard.newcomer {
             self.hard.newcomer = false;
             self.persist(Change::HardState(self.hard.clone()));

@@ -347,10 +347,10 @@ impl RaftGroup {
         let _ = self.commands.send(Command::Found(voters));
     }
 
-    /// Helps the voters of a group that lost its majority to elect the member that has its log, unless this member has
-    /// a log or knows of voters.
-    pub fn restore(&self, voters: Configuration) {
-        let _ = self.commands.send(Command::Restore(voters));
+    /// Ends a stall in which this member is needed for a majority, although it lacks a complete log. Once all these members
+    /// have shown how far their logs reach, it votes for the newest log. `members` must name everyone that may have a log.
+    pub fn survey_logs(&self, members: Vec<PeerId>) {
+        let _ = self.commands.send(Command::SurveyLogs(members));
     }
 
     /// Stops the member after pending writes. A leader transfers leadership first, so that the group keeps working.

@@ -51,7 +51,7 @@ pub(super) enum Command {
     Ended(PeerId),
     Timing(Timing),
     Found(Configuration),
-    Restore(Configuration),
+    SurveyLogs(Vec<PeerId>),
     Answered(CallId, Result<Response, NoAnswer>),
     Written(Ticket),
     /// The store cannot write. The writing thread keeps trying.
@@ -256,7 +256,7 @@ impl Core {
             Command::Ended(peer) => self.step(Input::Ended(peer)),
             Command::Timing(timing) => self.step(Input::Timing(timing)),
             Command::Found(voters) => self.step(Input::Found(voters)),
-            Command::Restore(voters) => self.step(Input::Restore(voters)),
+            Command::SurveyLogs(members) => self.step(Input::SurveyLogs(members)),
             Command::Answered(id, answer) => self.step(Input::Answer(id, answer)),
             Command::Written(ticket) => {
                 self.durable = self.durable.max(ticket);

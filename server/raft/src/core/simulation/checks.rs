@@ -81,6 +81,18 @@ impl Checks {
         Ok(())
     }
 
+    /// Forgets what no node can know any more after disks were wiped. `logs` has the first index and the entries of each
+    /// node. A committed entry that any node still has must not be lost.
+    pub(super) fn forget_wiped(&mut self, logs: &[(Index, Vec<Entry>)]) {
+        let exists = |entry: &Entry| logs.iter().any(|(first, log)| entry.index < *first || log.contains(entry));
+        let surviving = self.applied.iter().take_while(|(entry, _)| exists(entry)).count();
+        self.applied.truncate(surviving);
+        self.entries.retain(|_, (entry, _)| exists(entry));
+        self.leaders.retain(|term, _| self.entries.keys().any(|(_, of_entry)| of_entry == term));
+        self.answered = self.answered.min(surviving as Index);
+        self.asked.clear();
+    }
+
     pub(super) fn asks(&mut self, token: Token) {
         self.asked.insert(token, self.answered);
     }

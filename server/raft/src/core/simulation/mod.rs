@@ -3,6 +3,7 @@
 //! A world follows from its seed alone. To repeat a failure, run `simulation_of_seed` with the variable `RAFT_SEED`.
 
 mod checks;
+mod first_start;
 mod node;
 mod plan;
 mod trouble;

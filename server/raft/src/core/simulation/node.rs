@@ -106,6 +106,13 @@ impl Node {
         });
     }
 
+    /// Gives the node an empty disk.
+    pub(super) fn wipe_disk(&mut self) {
+        self.snapshot = None;
+        self.store = Arc::default();
+        self.store.write(&[Change::HardState(HardState { newcomer: true, ..HardState::default() })]).unwrap();
+    }
+
     /// The first `count` batches that are being written become durable.
     pub(super) fn write(&mut self, count: usize) {
         let Some(process) = &mut self.process else { return };

@@ -11,8 +11,7 @@ use super::node::{Held, Node, Process, State};
 use super::plan::Plan;
 use crate::core::member::Flaw;
 use crate::core::message::{CallId, Input, NoAnswer, Output, Proposed, RaftError, Request, Response, Role, Token};
-use crate::core::store::{Change, Store as _};
-use crate::core::{Configuration, Entry, HardState, Index, PeerId, SnapshotMeta, Term};
+use crate::core::{Configuration, Entry, Index, PeerId, SnapshotMeta, Term};
 
 /// An event, which happens at a planned time.
 #[derive(Debug)]
@@ -128,6 +127,10 @@ impl World {
     pub(super) fn new(seed: u64, flaw: Option<Flaw>, forgets_votes: bool) -> Self {
         let mut rng = SmallRng::seed_from_u64(seed);
         let plan = Plan::draw(&mut rng);
+        World::of_plan(plan, rng, flaw, forgets_votes)
+    }
+
+    pub(super) fn of_plan(plan: Plan, mut rng: SmallRng, flaw: Option<Flaw>, forgets_votes: bool) -> Self {
         let peers: Vec<PeerId> = (0..plan.nodes).map(|n| PeerId::parse(&format!("n:{}", n + 1)).unwrap()).collect();
         let initial = Configuration::of(peers.iter().take(plan.voters).cloned());
         let drift = plan.clock_drift;
@@ -141,10 +144,8 @@ impl World {
             clock_offset: rng.random_range(0..10_000),
             forgets_votes,
         });
-        let nodes: Vec<Node> = nodes.collect();
-        for spare in &nodes[plan.voters..] {
-            spare.store.write(&[Change::HardState(HardState { newcomer: true, ..HardState::default() })]).unwrap();
-        }
+        let mut nodes: Vec<Node> = nodes.collect();
+        nodes[plan.voters..].iter_mut().for_each(Node::wipe_disk);
         let mut world = World {
             plan,
             rng,
@@ -461,7 +462,7 @@ impl World {
         delays
     }
 
-    fn is_cut(&self, from: usize, to: usize) -> bool {
+    pub(super) fn is_cut(&self, from: usize, to: usize) -> bool {
         self.island.contains(&from) != self.island.contains(&to)
     }
 
