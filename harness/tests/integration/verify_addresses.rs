@@ -160,6 +160,7 @@ async fn nodes_of_r_nacos_are_told_apart_by_their_raft_state() {
         (both(&members), 0, "Equal: 2 nodes"),
         (members[0].address.clone(), 2, "Not read: the member with the id 2"),
         (both(&standalone), 1, "no cluster"),
+        (standalone[0].address.clone(), 2, "add --no-balancer"),
         (before_members.address.clone(), 2, "responds as different servers"),
         (before_standalone.address.clone(), 2, "responds as different servers"),
     ] {

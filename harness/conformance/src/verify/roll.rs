@@ -162,9 +162,9 @@ impl Roll<'_> {
             }
             Some(_) if !reader.is_standalone => {}
             Some(None) => {
-                let reason =
-                    "further standalone nodes behind a sticky load balancer: r-nacos does not report its address";
-                self.found.hidden.insert(reason.to_owned());
+                let reason = "a standalone r-nacos node does not report its address, so a load balancer would go unnoticed. Name \
+                     every node and add --no-balancer";
+                self.found.not_examined(address, reason.to_owned());
             }
             Some(Some(own)) if is_same_socket(address, own).await => {}
             Some(Some(own)) => {
