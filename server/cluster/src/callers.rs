@@ -17,7 +17,7 @@
 //! member.
 
 use std::collections::{HashMap, HashSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -151,7 +151,8 @@ impl Callers {
     pub fn is_host(&self, host: &str, address: IpAddr) -> bool {
         let address = address.to_canonical();
         match literal(host) {
-            Some(own) => own == address,
+            // Linux sends from 127.0.0.1 to every address in 127.0.0.0/8, also for a member that listens on another one.
+            Some(own) => own == address || own.is_ipv4() && own.is_loopback() && address == Ipv4Addr::LOCALHOST,
             None => self.resolved.read().get(host).is_some_and(|addresses| addresses.contains(&address)),
         }
     }
