@@ -24,6 +24,7 @@ use tandem_common::listener;
 use tandem_common::settings::Settings;
 use tandem_common::settings::flags::{Flags, settings_help};
 use tandem_common::telemetry::{logs, metrics};
+use tandem_nacos2::comparison::profile::Position;
 use tandem_nacos2::survey::Cluster;
 use tandem_nacos2::{comparison, finish};
 use tandem_server::cli::CommandLine;
@@ -109,7 +110,7 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
     }
     raise_open_files(settings.limits.connections.all);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("no runtime")?;
-    runtime.block_on(run(settings, watch))
+    runtime.block_on(run(settings, watch, start.position))
 }
 
 /// Executes this program again in the same process with [`MALLOC_SETTINGS`], which glibc reads only then.
@@ -149,7 +150,7 @@ fn raise_open_files(connections: usize) {
     }
 }
 
-async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
+async fn run(settings: Settings, watch: Watch, position: Position) -> anyhow::Result<ExitCode> {
     let tls = settings.tls.as_ref().map(Tls::load).transpose()?;
     let https = settings.https.as_ref().map(Https::load).transpose()?;
     let listener = listen(settings.listen, settings.port, "server.port")?;
@@ -164,6 +165,7 @@ async fn run(settings: Settings, watch: Watch) -> anyhow::Result<ExitCode> {
     let istio = istio.zip(istio_listener.transpose()?);
     let console = console_listener(&settings);
     let node = Node::new(settings);
+    node.require_agreement(position);
     node.carry_clients();
     node.tasks.keep("changes of the settings", watch.run(Arc::clone(&node)));
     let (signal, failed) = (stop_signal()?, node.tasks.failed());

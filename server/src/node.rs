@@ -5,11 +5,12 @@
 //! - `life`: takes a share of the services when the node is ready, and hands it over before it stops
 //! - `health`: alarms, and when the node sends its clients away
 //! - `upkeep`: the background work of naming
-//! - `compat`: whether the members respond as the same version of Nacos
+//! - `agreement`: keeps the node out until its settings match those of its cluster; `differing_members`: later differences
 //! - `access`: the reset of a password, and the audit of the member list; `logouts`: lets them count at every member
 
 pub(crate) mod access;
-mod compat;
+mod agreement;
+mod differing_members;
 mod health;
 mod life;
 pub(crate) mod logouts;
@@ -37,6 +38,7 @@ use tandem_cluster::reporter::Reporter;
 use tandem_cluster::secret::PROOF;
 use tandem_common::budget::Asker;
 use tandem_common::clock;
+use tandem_common::compat::Compat;
 use tandem_common::limits::Budgets;
 use tandem_common::peers::client::{Locate, PeerClient};
 use tandem_common::peers::transport::PeerHttp;
@@ -61,6 +63,7 @@ use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::member::{GroupMember, RaftHost, formats, identity};
 use tokio::sync::Semaphore;
 
+use self::agreement::Agreement;
 use self::health::Health;
 use self::logouts::SharedLogouts;
 use self::replication::Replication;
@@ -85,6 +88,7 @@ pub struct Node {
     pub settings: Settings,
     this: Weak<Node>,
     health: Health,
+    agreement: Agreement,
     /// Whether all callers must log in, and whether operators must. Unlike the settings, these follow changed files.
     logins: [AtomicBool; 2],
     /// The side of operators that is exempt from that.
@@ -193,6 +197,7 @@ impl Node {
             changed_access: Mutex::default(),
             replication: replication::of(&settings.compat),
             health: Health::new(&members),
+            agreement: Agreement::default(),
             sessions: Sessions::new(Arc::clone(&naming)),
             naming,
             connections: OnceLock::new(),
@@ -258,14 +263,15 @@ impl Node {
         Ok(database)
     }
 
-    /// Starts what every kind of cluster has.
+    /// Starts what every kind of cluster has. Returns once the node is admitted.
     async fn start_services(&self, database: Arc<Database>) -> anyhow::Result<()> {
         self.start_naming();
         self.tasks.keep("metrics upkeep", metrics::upkeep());
         self.tasks.keep("clock", clock::watch());
-        self.start_health();
         self.start_access();
         self.logouts.start(self);
+        self.await_admission().await?;
+        self.watch_settings_of_members();
         if database.is_shared() {
             self.start_auth(Arc::clone(&database)).await?;
             self.start_configs(database).await?;
@@ -353,6 +359,21 @@ impl Node {
         self.auth.get().ok_or_else(|| DatabaseError::Failed("the users are not read yet".to_owned()))
     }
 
+    /// The version of Nacos that this node stands in for.
+    pub fn compat(&self) -> &Compat {
+        &self.settings.compat
+    }
+
+    /// The settings with the changes to authentication since the start.
+    pub(crate) fn present_settings(&self) -> Settings {
+        let mut settings = self.settings.clone();
+        if let Some(Access { auth, identity }) = self.changed_access.lock().clone() {
+            settings.auth = auth;
+            settings.identity = identity;
+        }
+        settings
+    }
+
     /// The connections of clients, with their instances.
     pub fn sessions(&self) -> &Arc<Sessions> {
         &self.sessions
@@ -404,6 +425,9 @@ impl Node {
         *self.open_side.lock() = access.auth.open_side;
         self.logins[0].store(access.auth.is_enabled, Ordering::Relaxed);
         self.logins[1].store(access.auth.is_admin_enabled, Ordering::Relaxed);
+        if !self.settings.standalone {
+            self.members.say(differing_members::ACCESS_CHANGED, clock::now_ms().to_string().into());
+        }
     }
 
     /// A client or member at this address, as it shares in the [`Budgets`].
@@ -453,9 +477,10 @@ impl Node {
         self.replication.raft(self)
     }
 
-    /// Whether the node has stopped in order to start again: to mend its data, or as another kind of member.
+    /// Whether the node has stopped in order to start again: to repair its data, or as another kind or version of member.
     pub fn wants_restart(&self) -> bool {
         self.tasks.has_failed() && self.members.later_nacos().is_some()
+            || self.agreement.wants_restart()
             || self.replication.changes_kind()
             || self.raft().is_some_and(RaftHost::wants_restart)
     }

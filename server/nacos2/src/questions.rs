@@ -1,7 +1,12 @@
 //! Requests by which a node learns about a member without changing it (compat/spec/members-2.md §8).
 
+use std::sync::Arc;
+
 use http::{HeaderMap, HeaderName, Method};
 use serde_json::Value;
+use tandem_cluster::members::Members;
+use tandem_cluster::secret::PROOF;
+use tandem_common::peers::tls::PeerTls;
 use tandem_common::peers::transport::{Call, PeerHttp};
 use tandem_common::settings::Settings;
 
@@ -20,12 +25,23 @@ pub(crate) struct Asked<'a> {
 impl Asked<'_> {
     /// Status and JSON of the response to a request without credentials. Other bodies are `null`.
     pub(crate) async fn as_stranger(self, path: &str) -> Option<(u16, Value)> {
-        self.get(path, HeaderMap::new()).await
+        self.get(path, HeaderMap::new(), None).await
     }
 
     /// The same with the headers of a member.
     pub(crate) async fn as_member(self, path: &str) -> Option<(u16, Value)> {
-        self.get(path, member_headers(self.settings.identities())).await
+        self.get(path, member_headers(self.settings.identities()), None).await
+    }
+
+    /// The same as Tandem members call each other: with their certificates, and with a proof among members from DNS.
+    /// `members` are those of the running node.
+    pub(crate) async fn as_peer(self, members: Option<&Members>, path: &str) -> Option<(u16, Value)> {
+        let tls = self.settings.members.tls.clone();
+        let Some((members, secret)) = members.and_then(|members| Some((members, members.secret()?))) else {
+            return self.get(path, member_headers(self.settings.identities()), tls).await;
+        };
+        let place = members.place(self.address)?.to_string();
+        Asked { address: &place, ..self }.get(path, member_headers([(PROOF.to_owned(), secret.proof())]), tls).await
     }
 
     /// The payload of a successful response to a member, without its envelope.
@@ -42,11 +58,11 @@ impl Asked<'_> {
         }
     }
 
-    async fn get(self, path: &str, headers: HeaderMap) -> Option<(u16, Value)> {
+    async fn get(self, path: &str, headers: HeaderMap, tls: Option<Arc<PeerTls>>) -> Option<(u16, Value)> {
         let url = format!("http://{}{}{path}", self.address, self.settings.context_path);
         let call = Call { method: Method::GET, url, headers, body: Default::default() };
         let (status, body) =
-            tokio::time::timeout(CALL_MAX, PeerHttp::new(2 * CALL_MAX, None).ask(call)).await.ok()?.ok()?;
+            tokio::time::timeout(CALL_MAX, PeerHttp::new(2 * CALL_MAX, tls).ask(call)).await.ok()?.ok()?;
         Some((status, serde_json::from_slice(&body).unwrap_or_default()))
     }
 }

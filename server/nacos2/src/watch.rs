@@ -1,7 +1,6 @@
-//! Looks at each member when it comes up: learns its time zone, and compares its settings with those of this node. The
-//! comparison at the start misses members that start later.
+//! Learns the time zone in which the members write times. It looks at each member when that comes up, and again from time to time.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,26 +9,24 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tandem_cluster::members::Members;
 use tandem_common::clock;
-use tandem_common::compat::Version;
 use tandem_common::settings::Settings;
 use tandem_database::Database;
 use tandem_database::servers::offset_text;
 use tokio::time::Instant;
 
-use crate::comparison::{Effect, Own, clocks};
+use crate::comparison::{Own, clocks};
 use crate::finish::Progress;
 use crate::questions::Asked;
 use crate::survey::{self, Seen};
 
 const TICK: Duration = Duration::from_secs(2);
-/// Time between two looks at a member: while it differs or its zone is unknown, and otherwise. Zones change with the seasons.
+/// Time between two looks at a member: while its zone is unknown, and otherwise. Zones change with the seasons.
 const SOON: Duration = Duration::from_secs(10);
 const LATER: Duration = Duration::from_secs(600);
 
 /// What a running node knows about the settings of its members.
 #[derive(Debug)]
 pub struct Watch {
-    version: Version,
     members: Arc<Members>,
     database: Arc<Database>,
     /// Keeps the zone for the time when no official member is left.
@@ -37,8 +34,6 @@ pub struct Watch {
     zone_s: Mutex<Option<i32>>,
     /// The Tandem members that responded when the node started.
     tandem_members: Vec<String>,
-    /// By the address of the member.
-    differences: Mutex<BTreeMap<String, String>>,
 }
 
 fn zone_file(home: &Path) -> PathBuf {
@@ -53,16 +48,15 @@ pub fn remembered_zone(home: &Path) -> Option<i32> {
 
 impl Watch {
     /// Gives the database the zone of the members that respond, or else the one of the last run.
-    pub async fn begin(settings: &Settings, version: Version, members: Arc<Members>, database: Arc<Database>) -> Self {
+    pub async fn begin(settings: &Settings, members: Arc<Members>, database: Arc<Database>) -> Self {
         let (zone_file, remembered) = (zone_file(&settings.home), remembered_zone(&settings.home));
         remembered.inspect(|offset_s| database.follow_zone_of_members(*offset_s));
         let peers = members.peers();
         let seen = futures::future::join_all(peers.iter().map(|peer| survey::ask(settings, &peer.address))).await;
         let tandem_members = seen.iter().flatten().filter(|it| it.is_tandem).map(|it| it.address.clone()).collect();
-        let (zone_s, differences) = (remembered.into(), Mutex::default());
-        let watch = Watch { version, members, database, zone_file, zone_s, tandem_members, differences };
+        let watch = Watch { members, database, zone_file, zone_s: remembered.into(), tandem_members };
         for member in seen.iter().flatten() {
-            watch.learn_zone(watch.own(settings, &[]), member).await;
+            watch.learn_zone(settings, member).await;
         }
         watch
     }
@@ -70,11 +64,6 @@ impl Watch {
     /// The addresses of the Tandem members that responded when the node started.
     pub fn tandem_members(&self) -> &[String] {
         &self.tandem_members
-    }
-
-    /// A sentence about a member that differs in a way that opens or splits the cluster.
-    pub fn difference(&self) -> Option<String> {
-        self.differences.lock().values().next().cloned()
     }
 
     /// The offset from UTC at which official members write times, seconds.
@@ -92,15 +81,12 @@ impl Watch {
         lists.await.iter().flatten().filter_map(Value::as_array).any(is_majority)
     }
 
-    fn own<'a>(&'a self, settings: &'a Settings, listed: &'a [String]) -> Own<'a> {
-        Own { settings, version: self.version, database: Some(&self.database), listed }
-    }
-
     /// Returns whether there is no more to learn from this member.
-    async fn learn_zone(&self, own: Own<'_>, member: &Seen) -> bool {
+    async fn learn_zone(&self, settings: &Settings, member: &Seen) -> bool {
         if member.is_tandem && self.zone_s().is_some() {
             return true;
         }
+        let own = Own { settings, database: Some(&self.database), listed: &[], members: None };
         let Some(offset_s) = clocks::zone_of(own, member).await else { return member.is_tandem };
         if self.zone_s.lock().replace(offset_s) != Some(offset_s) {
             tracing::info!(member = member.address, zone = offset_text(offset_s), "members write times in this zone");
@@ -119,8 +105,6 @@ impl Watch {
         loop {
             clock::next_tick(TICK).await;
             due.retain(|address, _| self.members.is_up(address));
-            self.differences.lock().retain(|address, _| self.members.is_up(address));
-            let listed: Vec<_> = self.members.all().into_iter().map(|member| member.address).collect();
             for peer in self.members.peers() {
                 let (start, address) = (peer.start_ms(), peer.address);
                 let is_known = due.get(&address).is_some_and(|(seen, due)| *seen == start && *due > Instant::now());
@@ -129,15 +113,8 @@ impl Watch {
                 }
                 let Some(settings) = present() else { return };
                 let Some(member) = survey::ask(&settings, &address).await.filter(|it| it.is_ready) else { continue };
-                let own = self.own(&settings, &listed);
-                let is_zone_known = self.learn_zone(own, &member).await;
-                let worst = own.differences(&member).await.into_iter().find(|it| it.effect == Effect::Refusal);
-                let pause = if is_zone_known && worst.is_none() { LATER } else { SOON };
-                due.insert(address.clone(), (start, Instant::now() + pause));
-                match worst {
-                    Some(difference) => self.differences.lock().insert(address, difference.text),
-                    None => self.differences.lock().remove(&address),
-                };
+                let pause = if self.learn_zone(&settings, &member).await { LATER } else { SOON };
+                due.insert(address, (start, Instant::now() + pause));
             }
         }
     }

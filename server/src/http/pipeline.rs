@@ -384,7 +384,8 @@ fn traffic(node: &Node, request: &Request) -> Option<Response> {
         refusal.body = "this node lacks the instances of the other members: use another one".into();
         return Some(refusal);
     }
-    if status.admits(request.method == Method::GET, is_of_member) {
+    // A node that is not admitted yet neither takes the data of members nor gives any out.
+    if node.is_admitted() && status.admits(request.method == Method::GET, is_of_member) {
         return None;
     }
     Some(refusal(node))

@@ -194,7 +194,8 @@ impl Node {
 
     fn find_alarms(&self, peers: &[Member], settling: Duration, watch: &mut Watch) -> BTreeMap<Alarm, String> {
         let raft = self.raft();
-        let has_leader = raft.is_none_or(RaftHost::has_leaders);
+        // A new node that waits for its members has not opened its Raft groups yet.
+        let has_leader = raft.map_or(self.is_admitted(), RaftHost::has_leaders);
         let is_leaderless = !has_leader && !self.is_leaving();
         let witness = peers.iter().find(|peer| peer.state == MemberState::Up && leader_of(peer).is_some());
         let has_lasted = watch.leaderless.has_lasted(is_leaderless, settling);
@@ -242,8 +243,8 @@ impl Node {
             (Database, self.lacks_database().then(|| "the database does not respond".to_owned())),
             (DiskLow, self.disk().and_then(disk_low)),
             (ForeignMember, self.members.later_nacos().or(raft.and_then(RaftHost::foreign_member))),
-            (OtherVersion, self.other_version(peers)),
-            (OtherSettings, self.replication.other_settings()),
+            (OtherVersion, self.other_version()),
+            (OtherSettings, self.other_settings()),
             (OldRelease, peers.iter().filter(|peer| peer.state != MemberState::Down).find_map(Member::upgrade_advice)),
         ];
         alarms.into_iter().filter_map(|(alarm, why)| Some((alarm, why?))).collect()

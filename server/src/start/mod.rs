@@ -6,10 +6,12 @@
 //! # Layout
 //! - `members`: asks the listed members
 //! - `version`: the version of Nacos that the node responds as
+//! - `standing`: whether the node is new in its cluster
 //! - `logins`: access when no setting mentions authentication
 
 mod logins;
 mod members;
+mod standing;
 mod version;
 
 use std::collections::BTreeMap;
@@ -20,6 +22,7 @@ use tandem_common::settings::exceptions::Allowance;
 use tandem_common::settings::flags::Flags;
 use tandem_common::settings::layers::SettingsError;
 use tandem_common::settings::sources::Sources;
+use tandem_nacos2::comparison::profile::{Position, Standing};
 use tandem_nacos2::comparison::{self, Difference};
 use tandem_nacos2::survey::Cluster;
 
@@ -33,6 +36,8 @@ pub struct Start {
     environment: BTreeMap<String, String>,
     memory: Memory,
     members: Members,
+    /// Where the node stands among them.
+    pub position: Position,
     /// What the operator should change.
     pub advice: Vec<String>,
 }
@@ -54,7 +59,8 @@ impl Start {
     pub async fn survey(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<Self> {
         let written = Settings::load(flags, environment.clone())?;
         let (memory, members) = (Memory::of(&written.home)?, Members::ask(&written).await?);
-        let mut start = Start { flags: flags.clone(), environment, memory, members, advice: Vec::new() };
+        let position = Position { standing: Standing::New, is_version_guessed: false };
+        let mut start = Start { flags: flags.clone(), environment, memory, members, position, advice: Vec::new() };
         start.choose_version(&written).await?;
         start.choose_logins().await?;
         Ok(start)
@@ -87,8 +93,11 @@ impl Start {
         }
         home::settle(&mut settings)?;
         home::admit(&settings)?;
+        self.position.standing = standing::of(&settings);
+        self.position.is_version_guessed &= !settings.standalone && self.position.standing == Standing::New;
         let memory = Memory {
-            responds_as: Some(settings.compat.version().to_string()),
+            // The node remembers a guess only when its cluster has confirmed it.
+            responds_as: (!self.position.is_version_guessed).then(|| settings.compat.version().to_string()),
             had_authentication: settings.auth.has_logins() && watch.sources().decides_logins()?,
             had_official_members: self.memory.had_official_members || self.members.official().next().is_some(),
             data_id: self.memory.data_id.clone().or_else(|| Some(format!("{:016x}", rand::random::<u64>()))),
@@ -104,7 +113,7 @@ impl Start {
         if let Some(cluster) = self.cluster() {
             cluster.admit(settings).await?;
         }
-        Ok(comparison::differences(settings, self.cluster()).await)
+        Ok(comparison::differences(settings, self.position, &self.members.seen).await)
     }
 
     /// Notes in the home what later starts must know.

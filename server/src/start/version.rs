@@ -4,6 +4,9 @@
 //! 3. that of its Tandem members
 //! 4. the latest that its keys, variables and tables show
 //! 5. [`Version::DEFAULT`]
+//!
+//! From the third on, the version is a guess, because members that do not run yet may know better. A new member of a cluster
+//! then adopts the version of the cluster before it serves.
 
 use tandem_common::compat::{KEY, MEMBER_KEY, Version};
 use tandem_common::settings::Settings;
@@ -33,6 +36,7 @@ impl Start {
             Some(known) => known,
             None => self.shown(written).await?,
         };
+        self.position.is_version_guessed = of_official.is_none() && self.memory.version().is_none();
         self.flags.infer(KEY, version, evidence);
         Ok(())
     }

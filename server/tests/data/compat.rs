@@ -70,8 +70,9 @@ fn an_instance_follows_its_address_through_every_member() {
 
 #[test]
 fn members_that_disagree_say_so_until_they_agree() {
-    let mut nodes = [as_version("2.3"), as_version("2.3.0"), Node::new()];
+    let mut nodes = [as_version("2.3"), as_version("2.3.0"), as_version("2.3")];
     start_cluster(&mut nodes);
+    restart_as(&mut nodes[2], &[]);
     nodes.iter().for_each(|node| node.until("it has the alarm", |node| node.has_alarm("other_version")));
     let said = format!("the member 127.0.0.1:{} responds as Nacos 1.4.1 and this node as 2.3.2", nodes[2].port);
     nodes[0].until("it names the member", |node| node.log().contains(&said));

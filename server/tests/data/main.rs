@@ -9,6 +9,7 @@
 mod kinds;
 
 mod access;
+mod agreement;
 mod ai;
 mod ai_races;
 mod allowances;

@@ -24,8 +24,10 @@ pub(super) struct Node {
     pub(super) port: u16,
     pub(super) flags: Vec<String>,
     pub(super) program: PathBuf,
-    /// Where it listens. Members know it as 127.0.0.1 in any case.
+    /// Where it listens.
     pub(super) address: &'static str,
+    /// The address by which members know it.
+    pub(super) ip: &'static str,
     /// Whether it is left to find its version of Nacos. Otherwise it responds as 1.4, unless a flag names another.
     pub(super) chooses_version: bool,
 }
@@ -65,7 +67,7 @@ pub(super) fn copy(from: &Path, to: &Path) {
 
 /// Gives the nodes one member list.
 pub(super) fn list_members(nodes: &[Node]) {
-    let list: String = nodes.iter().map(|node| format!("127.0.0.1:{}\n", node.port)).collect();
+    let list: String = nodes.iter().map(|node| format!("{}:{}\n", node.ip, node.port)).collect();
     for conf in nodes.iter().map(|node| node.home.path().join("conf")) {
         fs::create_dir_all(&conf).unwrap();
         fs::write(conf.join("cluster.conf"), &list).unwrap();
@@ -109,7 +111,16 @@ impl Node {
     pub(super) fn new() -> Self {
         let [port] = ports();
         let (home, program) = (tempfile::tempdir().unwrap(), PROGRAM.into());
-        Node { process: None, home, port, flags: Vec::new(), program, address: "127.0.0.1", chooses_version: false }
+        Node {
+            process: None,
+            home,
+            port,
+            flags: Vec::new(),
+            program,
+            address: "127.0.0.1",
+            ip: "127.0.0.1",
+            chooses_version: false,
+        }
     }
 
     pub(super) fn with(flags: &[&str]) -> Self {
@@ -127,7 +138,7 @@ impl Node {
         // A limit on the size of files then acts like a full disk.
         let child = Command::new("sh")
             .args(["-c", r#"trap "" XFSZ; exec "$0" "$@""#, text(&self.program)])
-            .args(["--ip", "127.0.0.1", "--address", self.address])
+            .args(["--ip", self.ip, "--address", self.address])
             .args(["--mode", mode, "--port", &self.port.to_string(), "--home", text(self.home.path())])
             .args(["-Dmanagement.endpoints.web.exposure.include=*", "-Dtandem.grpc=false"])
             .args(takes_port_8080.then_some("-Dnacos.deployment.type=server"))

@@ -54,18 +54,21 @@ impl Allowance {
 pub enum Topic {
     Authentication,
     SigningKey,
+    Version,
     Database,
     Clock,
     MemberList,
 }
 
 impl Topic {
-    const ALL: [Topic; 5] = [Self::Authentication, Self::SigningKey, Self::Database, Self::Clock, Self::MemberList];
+    const ALL: [Topic; 6] =
+        [Self::Authentication, Self::SigningKey, Self::Version, Self::Database, Self::Clock, Self::MemberList];
 
     fn name(self) -> &'static str {
         match self {
             Self::Authentication => "authentication",
             Self::SigningKey => "signing-key",
+            Self::Version => "version",
             Self::Database => "database",
             Self::Clock => "clock",
             Self::MemberList => "member-list",

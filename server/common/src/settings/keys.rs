@@ -87,7 +87,7 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
     (
         "tandem.cluster.tolerate",
         Honoured(
-            "differences from the members that do not prevent the start: authentication, signing-key, database, clock, member-list",
+            "differences from the members that do not prevent the start: authentication, signing-key, version, database, clock, member-list",
         ),
     ),
     (

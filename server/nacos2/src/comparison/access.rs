@@ -2,110 +2,164 @@
 
 use std::time::Duration;
 
+use serde_json::Value;
 use tandem_auth::token::Tokens;
 use tandem_common::clock::now_ms;
-use tandem_common::compat::Behaviour;
-use tandem_common::peers::transport::PeerHttp;
+use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::Settings;
-use tandem_common::settings::auth::SigningKey;
+use tandem_common::settings::auth::{ENABLED, KEY, SigningKey};
 use tandem_common::settings::exceptions::Topic;
 
+use super::profile::{Logins, Profile};
 use super::{Effect, Finding, Own};
 use crate::questions::Asked;
-use crate::survey::{REACH_MAX, Seen};
+use crate::survey::Seen;
 
 /// A request of clients in every version, one of clients of 3.x, and one of its operators.
 const OF_CLIENTS: &str = "/v1/ns/instance/list?serviceName=tandem-survey";
 const OF_CLIENTS_3: &str = "/v3/client/ns/instance/list?serviceName=tandem-survey";
 const OF_OPERATORS_3: &str = "/v3/admin/ns/service/list?pageNo=1&pageSize=1";
+/// The same for configurations. A member that waits for its Raft leader refuses all requests of naming, but not these.
+const CONFIG_OF_CLIENTS: &str = "/v1/cs/configs?dataId=tandem-survey&group=tandem-survey";
+const CONFIG_OF_CLIENTS_3: &str = "/v3/client/cs/config?dataId=tandem-survey&groupName=tandem-survey";
+const CONFIGS_OF_OPERATORS_3: &str = "/v3/admin/cs/config/list?dataId=tandem-survey&groupName=&pageNo=1&pageSize=1";
 /// A user that does not exist, so that the test token grants no access.
 const NOBODY: &str = "tandem-survey-no-user";
 /// Lifetime of that token. It outlasts any difference between clocks.
 const TOKEN_LIFE: Duration = Duration::from_secs(86_400);
 
-pub(super) async fn in_any_cluster(asked: Asked<'_>) -> Option<Finding> {
-    PeerHttp::new(REACH_MAX, None).reach(asked.address, REACH_MAX).await.ok()?;
-    let is_here = asked.settings.auth.is_enabled;
-    // A node that is closed opens nothing.
-    if is_here { None } else { switch(asked, "nacos.core.auth.enabled", is_here, is_closed(asked, OF_CLIENTS).await?) }
+fn tokens(key: &SigningKey) -> Tokens {
+    Tokens::new(key.clone(), TOKEN_LIFE.as_secs().cast_signed())
+}
+
+/// A token that shows whether a member has this key, and grants no access.
+pub(super) fn test_token(key: &SigningKey) -> String {
+    tokens(key).sign(NOBODY, now_ms())
+}
+
+/// Whether a test token was signed with this key.
+pub(super) fn accepts_test_token(key: &SigningKey, token: &str) -> bool {
+    tokens(key).user(token, now_ms()).is_ok_and(|user| user == NOBODY)
+}
+
+fn is_of_nacos_3(version: Option<Version>) -> bool {
+    version.is_some_and(|version| version.has(Behaviour::OperatorsLogIn))
 }
 
 /// Whether a member serves clients without a login.
 pub async fn is_open(settings: &Settings, member: &Seen) -> bool {
-    let is_of_3 = member.version.is_some_and(|version| version.has(Behaviour::OperatorsLogIn));
-    let asked = Asked { settings, address: &member.address };
-    is_closed(asked, if is_of_3 { OF_CLIENTS_3 } else { OF_CLIENTS }).await == Some(false)
+    probe_clients(Asked { settings, address: &member.address }, is_of_nacos_3(member.version)).await == Some(false)
 }
 
-pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Vec<Finding> {
-    let (asked, auth, is_of_3) = (own.ask(member), &own.settings.auth, own.version.has(Behaviour::OperatorsLogIn));
-    let of_clients = if is_of_3 { OF_CLIENTS_3 } else { OF_CLIENTS };
-    let mut paths = vec![(of_clients, "nacos.core.auth.enabled", auth.is_enabled)];
+/// Whether clients need a login at a member.
+async fn probe_clients(asked: Asked<'_>, is_of_3: bool) -> Option<bool> {
+    let paths = if is_of_3 { [OF_CLIENTS_3, CONFIG_OF_CLIENTS_3] } else { [OF_CLIENTS, CONFIG_OF_CLIENTS] };
+    needs_login(asked, paths).await
+}
+
+/// Whether a member refuses a caller without credentials, by the first of these requests that shows it.
+async fn needs_login(asked: Asked<'_>, paths: [&str; 2]) -> Option<bool> {
+    for path in paths {
+        match asked.as_stranger(path).await? {
+            // The response for a missing configuration is plain text, and that for a missing route is JSON.
+            (200, _) | (404, Value::Null) => return Some(false),
+            (403, _) => return Some(true),
+            _ => {}
+        }
+    }
+    None
+}
+
+pub(super) async fn compare_by_behaviour(own: Own<'_>, member: &Seen, version: Option<Version>) -> Vec<Finding> {
+    let asked = own.ask(&member.address);
+    let is_of_3 = is_of_nacos_3(member.responds_as);
+    let mut logins = Logins { clients: probe_clients(asked, is_of_3).await, ..Logins::default() };
     if is_of_3 {
-        let is_here = auth.closes_operator_api();
-        paths.push((OF_OPERATORS_3, "nacos.core.auth.admin.enabled", is_here));
+        logins.operators = needs_login(asked, [OF_OPERATORS_3, CONFIGS_OF_OPERATORS_3]).await;
     }
-    let (mut findings, mut closed) = (Vec::new(), None);
-    for (path, key, is_here) in paths {
-        let Some(is_there) = is_closed(asked, path).await else { continue };
-        findings.extend(switch(asked, key, is_here, is_there));
-        closed = closed.or((is_here && is_there).then_some(path));
-    }
-    if let Some(path) = closed {
-        findings.extend(signing_key(asked, path).await);
+    let mut findings = Vec::from_iter(compare_logins(own, &member.address, logins, version));
+    findings.extend(probe_signing_key(own, asked, logins, is_of_3).await);
+    findings
+}
+
+pub(super) async fn compare_by_profile(own: Own<'_>, address: &str, profile: &Profile) -> Vec<Finding> {
+    let mut findings = Vec::from_iter(compare_logins(own, address, profile.logins, profile.version()));
+    // A node whose clients need no login may have a random key.
+    if own.settings.auth.is_enabled && profile.logins.clients == Some(true) {
+        findings.extend(profile.accepts_token.map(|is_same_key| key_finding(own, address, is_same_key)));
+    } else if own.settings.compat.member_of().is_some() {
+        let is_of_3 = is_of_nacos_3(profile.version());
+        findings.extend(probe_signing_key(own, own.ask(address), profile.logins, is_of_3).await);
     }
     findings
 }
 
-async fn is_closed(asked: Asked<'_>, path: &str) -> Option<bool> {
-    match asked.as_stranger(path).await? {
-        (200, _) => Some(false),
-        (403, _) => Some(true),
-        _ => None,
+/// The worst difference in who must log in. `None` if the member has shown nothing.
+fn compare_logins(own: Own<'_>, address: &str, there: Logins, version: Option<Version>) -> Option<Finding> {
+    let here = Logins::of(&own.settings.auth);
+    // Whether operators must log in by default depends on the version, which may be changed node by node and back.
+    let follows_version = version.is_some_and(|version| !version.is_like(own.settings.compat.version()));
+    let of_operators = if follows_version { Effect::Rollout } else { Effect::Refusal };
+    let switches = [
+        (ENABLED, here.clients, there.clients, Effect::Refusal),
+        ("nacos.core.auth.admin.enabled", here.operators, there.operators, of_operators),
+        ("nacos.core.auth.console.enabled", here.console, there.console, of_operators),
+    ];
+    let differing = |is_closed_here: bool| {
+        let mut switches = switches.into_iter();
+        switches.find(|(_, here, there, _)| *here == Some(is_closed_here) && *there == Some(!is_closed_here))
+    };
+    if let Some((key, _, _, effect)) = differing(false) {
+        let text = format!(
+            "the member {address} requires authentication, and this node would serve its data to anybody: set {key}=true. A \
+             flag of the JVM or a variable may set it at that member"
+        );
+        return Some(Finding::differs(Topic::Authentication, effect, text));
     }
+    if let Some((key, ..)) = differing(true) {
+        let text = format!(
+            "this node requires authentication ({key}), and the member {address} does not, so anybody can read the data \
+             there, and callers without credentials would fail here: give all members the same setting"
+        );
+        return Some(Finding::differs(Topic::Authentication, Effect::Lockout, text));
+    }
+    there.clients.map(|_| Finding::Agrees(Topic::Authentication))
 }
 
-fn switch(asked: Asked<'_>, key: &str, is_here: bool, is_there: bool) -> Option<Finding> {
-    let address = asked.address;
-    let (effect, text) = match (is_here, is_there) {
-        (false, true) => (
-            Effect::Refusal,
-            format!(
-                "the member {address} requires authentication, and this node would serve its data to anybody: set \
-                 {key}=true. A flag of the JVM or a variable may set it at that member"
-            ),
-        ),
-        (true, false) => (
-            Effect::Lockout,
-            format!(
-                "this node requires authentication ({key}), and the member {address} does not: callers without credentials would fail here"
-            ),
-        ),
-        _ => return None,
+fn key_finding(own: Own<'_>, address: &str, is_same_key: bool) -> Finding {
+    if is_same_key {
+        return Finding::Agrees(Topic::SigningKey);
+    }
+    let (key, effect) = match own.settings.compat.member_of() {
+        Some(_) => ("nacos.core.auth.plugin.nacos.token.secret.key", Effect::Refusal),
+        None => (KEY, Effect::Rollout),
     };
-    Some(Finding::differs(Topic::Authentication, effect, text))
+    let text = format!(
+        "the member {address} has another signing key, so the tokens of each node would fail at the other: give this node \
+         its {key}"
+    );
+    Finding::differs(Topic::SigningKey, effect, text)
 }
 
 /// A member with this node's key refuses a token for nobody with other words than a forged one.
-async fn signing_key(asked: Asked<'_>, path: &str) -> Option<Finding> {
-    let refusal = async |key: SigningKey| {
-        let token = Tokens::new(key, TOKEN_LIFE.as_secs().cast_signed()).sign(NOBODY, now_ms());
-        let (status, body) = asked.as_stranger(&format!("{path}&accessToken={token}")).await?;
+async fn probe_signing_key(own: Own<'_>, asked: Asked<'_>, there: Logins, is_of_3: bool) -> Option<Finding> {
+    let auth = &own.settings.auth;
+    let path = if auth.is_enabled && there.clients == Some(true) {
+        if is_of_3 { OF_CLIENTS_3 } else { OF_CLIENTS }
+    } else if is_of_3 && own.settings.compat.member_of().is_some() && auth.closes_operator_api() && there.operators? {
+        OF_OPERATORS_3
+    } else {
+        return None;
+    };
+    let refusal = async |key: &SigningKey| {
+        let (status, body) = asked.as_stranger(&format!("{path}&accessToken={}", test_token(key))).await?;
         // Without `server.error.include-message`, Spring gives no words.
         body["message"].as_str().filter(|words| status == 403 && !words.is_empty()).map(str::to_owned)
     };
-    let (own, forged) = (refusal(asked.settings.auth.key.clone()).await?, refusal(SigningKey::random()).await?);
-    if own != forged {
-        return Some(Finding::Agrees(Topic::SigningKey));
-    }
-    let text = format!(
-        "the member {} has another signing key, so the tokens of each node would fail at the other: give this node its \
-         nacos.core.auth.plugin.nacos.token.secret.key",
-        asked.address
-    );
+    let of_own_key = refusal(&auth.key).await?;
+    let of_forged_key = refusal(&SigningKey::random()).await?;
+    let is_same_key = of_own_key != of_forged_key;
     // Other words than these come before the signature is checked.
-    ["signature", "token invalid"]
-        .iter()
-        .any(|words| forged.contains(words))
-        .then(|| Finding::differs(Topic::SigningKey, Effect::Refusal, text))
+    let was_checked = ["signature", "token invalid"].iter().any(|words| of_forged_key.contains(words));
+    (is_same_key || was_checked).then(|| key_finding(own, asked.address, is_same_key))
 }

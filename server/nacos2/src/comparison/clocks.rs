@@ -29,10 +29,11 @@ struct Reading {
 
 async fn read(own: Own<'_>, member: &Seen) -> Option<Reading> {
     let before_ms = now_ms();
-    let (_, page) = own.ask(member).as_member("/tandem-survey").await?;
+    let (_, page) = own.ask(&member.address).as_member("/tandem-survey").await?;
     let text = page["timestamp"].as_str()?;
     let time_ms = text.parse::<Timestamp>().ok()?.as_millisecond();
-    let offset = Pieces::parse(text).ok()?.to_numeric_offset().filter(|_| !own.version.has(Behaviour::PublicTenant));
+    let offset =
+        Pieces::parse(text).ok()?.to_numeric_offset().filter(|_| !own.version_of(member).has(Behaviour::PublicTenant));
     let ahead_ms = time_ms - time_ms.clamp(before_ms, now_ms().max(before_ms));
     Some(Reading { ahead_ms, offset_s: offset.map(|it| it.seconds()) })
 }
@@ -62,7 +63,7 @@ pub(crate) async fn zone_of(own: Own<'_>, member: &Seen) -> Option<i32> {
 pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Vec<Finding> {
     let address = &member.address;
     // Later versions date rows by the clock of the database, and Tandem nodes do not compare times.
-    let does_split = !member.is_tandem && !own.version.has(Behaviour::DatabaseClock);
+    let does_split = !member.is_tandem && !own.version_of(member).has(Behaviour::DatabaseClock);
     let finding = |is_large: bool, what: String, way_out: &str| {
         let (effect, consequence) = match does_split {
             true => (

@@ -2,13 +2,15 @@
 //! and not from its memory.
 
 use serde_json::Value;
-use tandem_common::compat::Behaviour;
+use tandem_common::compat::{Behaviour, Version};
 use tandem_common::peers::client::encode;
 use tandem_common::settings::exceptions::Topic;
 use tandem_database::{Database, sql};
 
+use super::mark::{self, MarkTest};
+use super::profile::{Profile, Storage};
 use super::{Effect, Finding, Own};
-use crate::survey::Seen;
+use crate::survey::{self, Seen};
 
 /// Attempts at a comparison while clients change the configuration.
 const ATTEMPTS: usize = 3;
@@ -30,13 +32,13 @@ pub(super) struct Sample {
 pub(super) async fn sample(own: Own<'_>, member: &Seen) -> Option<(Sample, Option<Value>)> {
     let database = own.database?;
     for _ in 0..ATTEMPTS {
-        let sample = latest(own, database).await??;
+        let sample = latest(own.version_of(member), database).await??;
         let [data_id, group, tenant] = sample.names.each_ref().map(|name| encode(name));
-        let path = match own.version.has(Behaviour::RetiredApis) {
+        let path = match own.version_of(member).has(Behaviour::RetiredApis) {
             true => format!("/v3/admin/cs/config?dataId={data_id}&groupName={group}&namespaceId={tenant}"),
             false => format!("/v1/cs/configs?show=all&dataId={data_id}&group={group}&tenant={tenant}"),
         };
-        let shown = match own.ask(member).as_member(&path).await? {
+        let shown = match own.ask(&member.address).as_member(&path).await? {
             (200, body) => Some(body.get("data").cloned().unwrap_or(body)).filter(Value::is_object),
             (404, body) if body["code"] == NOT_FOUND => None,
             _ => return None,
@@ -50,9 +52,9 @@ pub(super) async fn sample(own: Own<'_>, member: &Seen) -> Option<(Sample, Optio
     None
 }
 
-async fn latest(own: Own<'_>, database: &Database) -> Option<Option<Sample>> {
+async fn latest(version: Version, database: &Database) -> Option<Option<Sample>> {
     // Members may answer for a twin with the other row.
-    let twin = if own.version.has(Behaviour::PublicTenant) { "" } else { "public" };
+    let twin = if version.has(Behaviour::PublicTenant) { "" } else { "public" };
     latest_of(database, "md5 <> '' AND tenant_id <> ?", &[twin.to_owned()]).await
 }
 
@@ -70,7 +72,41 @@ async fn latest_of(database: &Database, condition: &str, values: &[String]) -> O
     Some(Some(Sample { names, md5: text("md5")?, local_ms: local_s * 1000, modified_ms }))
 }
 
-pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Option<Finding> {
+/// Compares with a Tandem member. `None` if the member cannot tell yet which database it has.
+pub(super) async fn compare_by_profile(own: Own<'_>, address: &str, profile: &Profile) -> Option<Vec<Finding>> {
+    let other_database = |why: &str| {
+        let text = format!("the member {address} {why}, so it uses another database: {WAY_OUT}");
+        Some(vec![Finding::differs(Topic::Database, Effect::Refusal, text)])
+    };
+    match (Storage::of(own.settings), profile.storage) {
+        (Storage::Nowhere, _) | (_, Storage::Nowhere) => return Some(Vec::new()),
+        (Storage::Embedded, Storage::Embedded) => return Some(vec![Finding::Agrees(Topic::Database)]),
+        (Storage::Embedded, Storage::Server) => return other_database("has a database server, and this node has none"),
+        (Storage::Server, Storage::Embedded) => {
+            return other_database("has the embedded database, and this node a server");
+        }
+        (Storage::Server, Storage::Server) => {}
+    }
+    let test = match own.database {
+        Some(database) if own.members.is_some() => mark::test(own, database, address).await,
+        _ => MarkTest::NotWritten,
+    };
+    match test {
+        MarkTest::SameDatabase => Some(vec![Finding::Agrees(Topic::Database)]),
+        MarkTest::OtherDatabase => other_database("does not read a row that this node has just written"),
+        MarkTest::NoResponse => None,
+        MarkTest::NotWritten => {
+            let Some(member) = survey::ask(own.settings, address).await else { return Some(Vec::new()) };
+            Some(Vec::from_iter(compare_by_sample(own, &member).await))
+        }
+    }
+}
+
+/// Compares the configuration that was changed last. This cannot tell a database from a fresh copy, or two empty ones apart.
+pub(super) async fn compare_by_sample(own: Own<'_>, member: &Seen) -> Option<Finding> {
+    if Storage::of(own.settings) != Storage::Server {
+        return None;
+    }
     let why = match sample(own, member).await {
         Some((sample, Some(shown))) if shown["md5"].as_str()? == sample.md5 => {
             return Some(Finding::Agrees(Topic::Database));
@@ -92,11 +128,11 @@ async fn is_empty(own: Own<'_>) -> Option<bool> {
 }
 
 async fn has_configs(own: Own<'_>, member: &Seen) -> bool {
-    let [of_default, namespaces] = match own.version.has(Behaviour::RetiredApis) {
+    let [of_default, namespaces] = match own.version_of(member).has(Behaviour::RetiredApis) {
         true => ["/v3/admin/cs/config/list?dataId=&groupName=&pageNo=1&pageSize=1", "/v3/admin/core/namespace/list"],
         false => ["/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=1", "/v1/console/namespaces"],
     };
-    let (asked, is_some) = (own.ask(member), |count: &Value| count.as_u64().is_some_and(|count| count > 0));
+    let (asked, is_some) = (own.ask(&member.address), |count: &Value| count.as_u64().is_some_and(|count| count > 0));
     let is_in_any = |all: Value| all.as_array().is_some_and(|all| all.iter().any(|it| is_some(&it["configCount"])));
     asked.payload(of_default).await.is_some_and(|page| is_some(&page["totalCount"]))
         || asked.payload(namespaces).await.is_some_and(is_in_any)

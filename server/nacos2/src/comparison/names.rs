@@ -29,7 +29,7 @@ async fn resolved(address: &str) -> Vec<SocketAddr> {
 }
 
 pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Option<Finding> {
-    let asked = own.ask(member);
+    let asked = own.ask(&member.address);
     let nodes = asked.members().await?;
     let there: Vec<_> = nodes.as_array()?.iter().filter_map(|it| it["address"].as_str()).take(LISTED_MAX).collect();
     let own_address = own.settings.address();

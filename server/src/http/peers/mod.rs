@@ -6,6 +6,7 @@
 //! - `distro`: `DistroController`, instance lists and their checksums
 //! - `tandem`: changes and beats of other Tandem nodes
 //! - `report`: what a member says of itself
+//! - `profile`: the settings that members compare
 //! - `config`: changes of configurations in a shared database
 //! - `health_report`: health of persistent instances
 //! - `before_jraft`: `RaftController`, the consensus protocol before 1.4
@@ -16,6 +17,7 @@ pub(crate) mod before_jraft;
 pub mod config;
 pub(crate) mod distro;
 pub(crate) mod health_report;
+mod profile;
 pub(crate) mod report;
 mod tandem;
 
@@ -24,7 +26,7 @@ pub fn routes() -> Vec<Route> {
     [
         Family::NamingV1.of([distro::routes(), tandem::routes(), health_report::routes()]),
         Family::ConfigV1.of([config::routes()]),
-        Family::Plain.of([report::routes()]),
+        Family::Plain.of([report::routes(), profile::routes()]),
         before_jraft::routes(),
     ]
     .concat()

@@ -52,9 +52,6 @@ pub(crate) trait Replication: Debug + Send + Sync {
     /// A sentence about stored data that this node cannot read.
     fn unreadable(&self, node: &Node) -> Option<String>;
 
-    /// A sentence about a member whose settings would open or split the cluster.
-    fn other_settings(&self) -> Option<String>;
-
     /// Whether the node has stopped in order to start again as another kind of member.
     fn changes_kind(&self) -> bool;
 

@@ -5,7 +5,6 @@ use std::sync::{Arc, OnceLock};
 use anyhow::Context as _;
 use futures::future::{BoxFuture, join_all};
 use tandem_common::compat::{Behaviour, Version};
-use tandem_common::settings::Settings;
 use tandem_common::settings::auth::Access;
 use tandem_common::telemetry::alarm::Alarm;
 use tandem_config::notices::Messenger;
@@ -25,7 +24,7 @@ use crate::node::Node;
 pub(super) struct Nacos2Replication {
     version: Version,
     membership: OnceLock<Arc<Membership>>,
-    /// What the node knows about the settings of the other members.
+    /// What the node knows about the time zone of the other members.
     watch: OnceLock<Arc<Watch>>,
 }
 
@@ -36,30 +35,21 @@ impl Nacos2Replication {
 
     async fn watch_members(&self, node: &Node, database: Arc<Database>) {
         let members = Arc::clone(&node.members);
-        let watch = Watch::begin(&node.settings, self.version, members, database).await;
+        let watch = Watch::begin(&node.settings, members, database).await;
         // An official member would take a report for a sign that this node serves.
         join_all(watch.tandem_members().iter().map(|address| node.reporter.introduce(address))).await;
         let (watch, this) = (Arc::clone(self.watch.get_or_init(|| watch.into())), node.this.clone());
-        node.tasks.spawn("settings of members", async move {
-            watch.run(|| this.upgrade().map(|node| present_settings(&node))).await;
+        node.tasks.spawn("time zone of members", async move {
+            watch.run(|| this.upgrade().map(|node| node.present_settings())).await;
         });
     }
-}
-
-/// The settings with the changes to authentication since the start.
-fn present_settings(node: &Node) -> Settings {
-    let mut settings = node.settings.clone();
-    if let Some(Access { auth, identity }) = node.changed_access.lock().clone() {
-        settings.auth = auth;
-        settings.identity = identity;
-    }
-    settings
 }
 
 impl Replication for Nacos2Replication {
     fn start<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, anyhow::Result<()>> {
         Box::pin(async move {
             let database = node.open_database().await?;
+            node.await_right_to_replicate().await?;
             self.watch_members(node, Arc::clone(&database)).await;
             let parts = Parts {
                 members: Arc::clone(&node.members),
@@ -110,10 +100,6 @@ impl Replication for Nacos2Replication {
     /// A group stops at an entry that it cannot read.
     fn unreadable(&self, _: &Node) -> Option<String> {
         None
-    }
-
-    fn other_settings(&self) -> Option<String> {
-        self.watch.get()?.difference()
     }
 
     fn changes_kind(&self) -> bool {

@@ -44,6 +44,7 @@ impl Replication for OwnReplication {
             let database = node.open_database().await?;
             // Old rows of a cluster that has finished are dated in this zone.
             remembered_zone(&node.settings.home).inspect(|offset_s| database.follow_zone_of_members(*offset_s));
+            node.await_right_to_replicate().await?;
             start_group(node, stored, &database).await?;
             if !node.settings.standalone {
                 start_survey(node);
@@ -74,10 +75,6 @@ impl Replication for OwnReplication {
 
     fn unreadable(&self, node: &Node) -> Option<String> {
         node.persistent.get()?.writer.unreadable()
-    }
-
-    fn other_settings(&self) -> Option<String> {
-        None
     }
 
     fn changes_kind(&self) -> bool {
@@ -165,9 +162,11 @@ async fn start_group(node: &Node, stored: Stored, database: &Arc<Database>) -> a
     let waiting = (!database.is_shared())
         .then(|| (node.start_auth(Arc::clone(database)), node.start_configs(Arc::clone(database))));
     let tasks = node.tasks.clone();
+    let admission = node.agreement.admission();
     node.tasks.spawn("raft catching up", async move {
         let is_complete = catch_up.await;
         let Some((start_auth, start_configs)) = waiting else { return };
+        admission.await;
         let started = async {
             start_auth.await?;
             if is_complete {
