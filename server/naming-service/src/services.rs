@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tandem_common::compat::Behaviour;
 use tandem_common::telemetry::audit;
 use tandem_naming::error::NamingError;
+use tandem_naming::health_check::unsafe_http_check;
 use tandem_naming::model::{Cluster, HealthChecker, Metadata, Selector, ServiceId, validate};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::clusters;
@@ -167,6 +168,11 @@ impl NamingService {
         cluster: &Cluster,
         keeps_metadata: bool,
     ) -> Result<(), NamingError> {
+        if let HealthChecker::Http { path, headers, .. } = &cluster.health_checker
+            && let Some(why) = unsafe_http_check(path, headers)
+        {
+            return Err(NamingError::Illegal(why.to_owned()));
+        }
         let subject = format!("{} (cluster {name})", resource_of(id));
         let write = |to: &Registry, by: &Consistency| {
             let present = to.get(id).and_then(|service| Some(service.read().clusters.get(name)?.metadata.clone()));

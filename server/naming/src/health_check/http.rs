@@ -100,13 +100,25 @@ fn judge(status: StatusCode) -> Outcome {
     }
 }
 
-/// The path is relative to the instance. An absolute URL therefore leads to another host, as in official nodes.
+/// The URL of a check at an instance. `None` if the path leads to another host or port.
+fn url_at(instance: &str, path: &str) -> Option<Url> {
+    let instance = Url::parse(instance).ok()?;
+    let url = instance.join(path).ok()?;
+    (url.origin() == instance.origin()).then_some(url)
+}
+
+/// Why an operator may not set an HTTP check with this path and these headers.
+pub fn unsafe_http_check(path: &str, headers: &str) -> Option<&'static str> {
+    // A path that names a host cannot stay at both of these instances.
+    if ["http://192.0.2.1", "http://192.0.2.2"].iter().any(|instance| url_at(instance, path).is_none()) {
+        return Some("the path of an HTTP health check must not name a host: the check goes to the instance");
+    }
+    headers.trim().contains(['\r', '\n']).then_some("the headers of an HTTP health check must not contain a line break")
+}
+
 fn question(address: &str, port: i32, path: &str, headers: &str) -> Option<Question> {
     let port = u16::try_from(port).ok()?;
-    let url = Url::parse(&format!("http://{address}:{port}")).ok()?.join(path).ok()?;
-    if url.scheme() != "http" {
-        return None;
-    }
+    let url = url_at(&format!("http://{address}:{port}"), path)?;
     let (host, port) = (url.host_str()?.to_owned(), url.port_or_known_default()?);
     let path = match url.query() {
         Some(query) => format!("{}?{query}", url.path()),
@@ -216,8 +228,9 @@ mod tests {
         assert_eq!(path(""), "/");
         assert_eq!(path("/x?y=1"), "/x?y=1");
         assert_eq!(path("x"), "/x");
-        let elsewhere = question("10.0.0.1", 8080, "http://10.0.0.2:81/z", "").unwrap();
-        assert_eq!((elsewhere.host.as_str(), elsewhere.port), ("10.0.0.2", 81));
+        for elsewhere in ["http://10.0.0.2:81/z", "//10.0.0.2/z", "http://10.0.0.1:81/z"] {
+            assert!(question("10.0.0.1", 8080, elsewhere, "").is_none(), "{elsewhere}");
+        }
         assert!(question("10.0.0.1", 70_000, "/", "").is_none());
         assert!(question("a b", 80, "/", "").is_none());
         assert!(question("10.0.0.1", 80, "https://10.0.0.2/", "").is_none());

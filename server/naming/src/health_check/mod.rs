@@ -31,4 +31,4 @@ mod tcp;
 
 pub use schedule::{ByAddress, HealthCheck};
 
-pub use self::http::unusable_header;
+pub use self::http::{unsafe_http_check, unusable_header};
