@@ -126,10 +126,12 @@ pub(super) fn refusal(status: u16, message: &str, route: &Route, request: &Reque
 
 async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), Denied> {
     let is_secure = node.callers.may_be_member(request.peer);
+    let is_trusted =
+        |request: &Request| speaks_as_member(node, request) && !sites::is_forgeable_command(route, request);
     request.is_member = match route.caller {
         Caller::Client => false,
-        Caller::Member => is_secure && speaks_as_member(node, request),
-        Caller::Operator => speaks_as_member(node, request),
+        Caller::Member => is_secure && is_trusted(request),
+        Caller::Operator => is_trusted(request),
     };
     let is_stranger = route.caller == Caller::Operator && !request.is_member;
     if is_open(node, route, request) {
@@ -150,7 +152,7 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
     // A node alone has no members, so a call from its own host is that of a client.
     let is_between_members = route.caller == Caller::Member && !node.settings.standalone;
     let is_open_to_members = if is_between_members { is_secure } else { resource == Resource::Everything };
-    if is_open_to_members && speaks_as_member(node, request) {
+    if is_open_to_members && is_trusted(request) {
         return Ok(());
     }
     let name = resource.name(&request.params);

@@ -2,18 +2,20 @@
 //! may call such a node as another origin, or point its own DNS name at it.
 
 use http::Method;
+use tandem_auth::resource::Action;
 use tandem_common::settings::browsers::{HOSTS, ORIGINS};
 
 use super::forward::PEER_AGENT;
 use super::request::Request;
-use super::routes::{Family, Route};
+use super::routes::{Caller, Family, Route};
 use crate::node::Node;
 
 /// Why a request gets nothing without a login, with the line that would admit it.
 pub(super) fn objection(node: &Node, route: &Route, request: &Request) -> Option<String> {
     let origin = request.header("origin");
     // The console has its own words for that.
-    let is_unlisted = route.family != Family::Console && is_of_other_site(request);
+    let is_foreign = is_of_other_site(request) || is_forgeable_command(route, request);
+    let is_unlisted = route.family != Family::Console && is_foreign;
     let is_unlisted = is_unlisted && !node.settings.browsers.lists_origin(origin);
     if is_unlisted && !is_passed_on(node, route, request) {
         return Some(format!("a page of another site sent this request: to permit that, list its origin in {ORIGINS}"));
@@ -29,6 +31,24 @@ pub(super) fn objection(node: &Node, route: &Route, request: &Request) -> Option
 pub(super) fn is_of_other_site(request: &Request) -> bool {
     let is_link = request.method == Method::GET && request.header("sec-fetch-dest") == "document";
     tandem_console::is_cross_origin(!is_link, &|name| request.header(name))
+}
+
+/// Whether a link or an image of another site may have sent this command. Some commands of operators take `GET`.
+pub(super) fn is_forgeable_command(route: &Route, request: &Request) -> bool {
+    let is_command = route.caller == Caller::Operator || route.guard.is_some_and(|guard| guard.action == Action::Write);
+    request.method == Method::GET && is_command && may_be_of_other_site(request)
+}
+
+/// Whether a page of another site may have sent the request, also by a link.
+fn may_be_of_other_site(request: &Request) -> bool {
+    if tandem_console::is_cross_origin(true, &|name| request.header(name)) {
+        return true;
+    }
+    // Over plain HTTP, a browser names the site of a `GET` only in `Referer`, which a page can suppress.
+    let has = |name| request.headers.get(name).is_some();
+    let is_browser = request.header("user-agent").starts_with("Mozilla/") && has("accept-language");
+    let referring_host = request.header("referer").split('/').nth(2);
+    is_browser && !has("sec-fetch-site") && !has("origin") && referring_host != Some(request.header("host"))
 }
 
 /// The name in the header `Host`, if a stranger may have pointed it at this node.

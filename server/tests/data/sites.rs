@@ -34,6 +34,23 @@ fn they_get_nothing_at_a_node_without_logins() {
 }
 
 #[test]
+fn a_link_of_another_site_gives_no_command() {
+    let node = standalone();
+    let browser = "Host: 127.0.0.1\r\nUser-Agent: Mozilla/5.0\r\nAccept-Language: en";
+    let statuses = |headers: &str| {
+        let lines =
+            [BACKUP, "GET /v2/core/loader/reloadCurrent?count=0", "GET /v1/ns/service/list?pageNo=1&pageSize=1"];
+        lines.map(|line| node.call(line, &format!("{browser}\r\n{headers}"), b"").0 == 403)
+    };
+    assert_eq!(statuses("Sec-Fetch-Site: cross-site\r\nSec-Fetch-Dest: document"), [true, true, false]);
+    // Over plain HTTP to another host, a browser sends no `Sec-Fetch` headers, and the page may suppress `Referer`.
+    assert_eq!(statuses("Referer: http://blog.example/"), [true, true, false]);
+    assert_eq!(statuses("Accept: image/png,*/*"), [true, true, false]);
+    assert_eq!(statuses("Sec-Fetch-Site: none\r\nSec-Fetch-Dest: document"), [false; 3]);
+    assert_eq!(statuses("Referer: http://127.0.0.1/nacos/"), [false; 3]);
+}
+
+#[test]
 fn clients_know_a_node_that_is_open_to_its_network_by_any_name() {
     let mut node = Node { address: "0.0.0.0", ..Node::with(&["-Dnacos.core.auth.enabled=false"]) };
     node.start().publish("app", "x");
