@@ -38,6 +38,12 @@ impl ConfigKey {
         [(); 3].map(|()| parts.next().unwrap_or_default())
     }
 
+    /// Whether the configuration is in this namespace. The default namespace may be empty or `public`.
+    pub fn is_in(&self, namespace: &str) -> bool {
+        let [.., tenant] = self.parts();
+        tandem_auth::resource::namespace(&tenant) == tandem_auth::resource::namespace(namespace)
+    }
+
     /// The namespace as the whole text has it. It needs no allocation.
     pub(crate) fn escaped_tenant(&self) -> &str {
         self.0.split('+').nth(2).unwrap_or_default()

@@ -219,16 +219,14 @@ impl Permitted<'_> {
         Ok(self.configs.remove_special(key, special, source).await?)
     }
 
-    /// As [`Configs::remove_ids`]. Nothing is removed unless all of them are writable.
-    pub async fn remove_ids(self, ids: &[i64], source: &Source) -> Result<()> {
-        // An id that is not in use yet may belong to another user's configuration in a moment.
-        let ids: Vec<_> = match self.user.filter(|_| !ids.is_empty()) {
-            Some(_) => {
-                let found = self.configs.store.keys_of(ids).await?.into_iter();
-                found.map(|(id, key)| self.check(&key, Action::Write).map(|()| id)).collect::<Result<_>>()?
-            }
-            None => ids.to_vec(),
-        };
+    /// As [`Configs::remove_ids`], but only within `namespace` if the request names one. Nothing is removed unless all of
+    /// these configurations are writable.
+    pub async fn remove_ids(self, ids: &[i64], namespace: Option<&str>, source: &Source) -> Result<()> {
+        // Only ids that exist are passed on. One that is not in use yet may belong to another configuration in a moment.
+        let mut found = if ids.is_empty() { Vec::new() } else { self.configs.store.keys_of(ids).await? };
+        found.retain(|(_, key)| namespace.is_none_or(|namespace| key.is_in(namespace)));
+        found.iter().try_for_each(|(_, key)| self.check(key, Action::Write))?;
+        let ids: Vec<i64> = found.into_iter().map(|(id, _)| id).collect();
         Ok(self.configs.remove_ids(&ids, source).await?)
     }
 

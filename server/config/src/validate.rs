@@ -10,6 +10,10 @@ pub(crate) const CONTENT_MAX: usize = tandem_common::limits::CONTENT_BYTES_MAX;
 /// Most characters of a data id or group. MySQL takes 255, the official embedded database more.
 const NAME_MAX: usize = 512;
 
+/// The message for a deletion with the MD5 of a content. Official nodes would delete any content.
+pub const NO_CONDITIONAL_DELETION: &str =
+    "a deletion cannot depend on casMd5, so nothing was deleted: leave casMd5 out";
+
 fn refused<T>(message: impl Into<String>) -> Result<T, ConfigError> {
     Err(ConfigError::Refused(message.into()))
 }

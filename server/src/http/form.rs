@@ -12,6 +12,8 @@ use super::request::{Param, Params, Several};
 
 /// Official clients send at most this many parameters with an instance.
 const USUAL: usize = 16;
+/// Parameters that limit what a write changes. A broken value stays as it was sent, so that it matches nothing.
+const SCOPES: [&str; 3] = ["tenant", "namespaceId", "casMd5"];
 
 /// All names and values in the order sent, with repeated names, up to a limit. Parsing takes linear time for any input.
 #[derive(Debug)]
@@ -30,7 +32,7 @@ impl Pairs {
         self.sent.len() >= self.max
     }
 
-    /// Adds `a=b&c=d`. A pair with a broken percent sequence is dropped.
+    /// Adds `a=b&c=d`. A pair with a broken percent sequence is dropped, unless it is one of [`SCOPES`].
     pub(crate) fn add_urlencoded(&mut self, text: &[u8]) {
         for pair in text.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             if self.is_full() {
@@ -43,8 +45,11 @@ impl Pairs {
             if name.is_empty() {
                 continue;
             }
-            if let (Some(name), Some(value)) = (decode(name, true), decode(value, true)) {
-                self.sent.push(Param::new(name, value));
+            let Some(name) = decode(name, true) else { continue };
+            match decode(value, true) {
+                Some(value) => self.sent.push(Param::new(name, value)),
+                None if SCOPES.contains(&&*name) => self.sent.push(Param::new(name, String::from_utf8_lossy(value))),
+                None => {}
             }
         }
     }
@@ -82,6 +87,12 @@ impl Pairs {
     /// Bytes of the longest value.
     pub(crate) fn longest(&self) -> usize {
         self.sent.iter().map(|param| param.value.len()).max().unwrap_or_default()
+    }
+
+    /// Whether a name has a line break inside it. That is the rest of a text that was pasted into a form without encoding.
+    pub(crate) fn has_name_with_line_break(&self) -> bool {
+        // A form that ends with `&` and a line break has lost nothing.
+        self.sent.iter().any(|param| param.name.contains('\n') && !param.name.trim().is_empty())
     }
 
     /// The first value of this name.

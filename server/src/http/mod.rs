@@ -21,6 +21,7 @@
 //! - `headers`: the headers of a request
 //! - `params`: required, optional and Spring-bound parameters
 //! - `form`: turns query strings and bodies into parameters
+//! - `stray_parameters`: refuses writes with parameters that their route would ignore
 //! - `sites`: keeps web pages away from what needs no login
 //! - `content_type`, `cors`, `error_page`, `firewall`: behaviour of Tomcat and Spring outside controllers
 
@@ -50,4 +51,5 @@ mod retired;
 pub mod routes;
 pub mod server;
 mod sites;
+mod stray_parameters;
 pub(crate) mod streams;

@@ -4,7 +4,7 @@
 //! 2. `traffic`: limited URLs, and requests that the status of the node does not allow ([`tandem_cluster::readiness`])
 //! 3. `find`: the route; cross-origin requests are answered before it (`cors`)
 //! 4. `retired` and `later::v1`: what depends on the version of Nacos that the node stands in for
-//! 5. [`guard`]: the caller, and the permission when callers must log in
+//! 5. [`guard`]: the caller, and the permission when callers must log in; then `stray_parameters`
 //! 6. `forward`: writes to a service go to its owner
 //! 7. the controller, and the content type of its answer (`negotiate`)
 
@@ -31,7 +31,7 @@ use super::request::Request;
 use super::response::{ApiError, JSON, Response, TEXT};
 use super::routes::{Caller, Family, Found, Route, Router};
 use super::streams::Upload;
-use super::{console, console_files, cors, error_page, firewall, guard, later, retired};
+use super::{console, console_files, cors, error_page, firewall, guard, later, retired, stray_parameters};
 use crate::node::Node;
 
 /// Answers one complete request.
@@ -132,12 +132,16 @@ async fn stages(
         return error_page::spring(status, &message, &request.raw_path, accept);
     }
     let route = if is_later { later::v1::route(node, route) } else { route };
+    let stray_parameter = stray_parameters::objection(&route, &request);
     let sent_name = request.params.find("serviceName").filter(|_| route.forwarded).map(|name| name.value.clone());
     if route.family == Family::NamingV1 {
         group_service_name(&mut request);
     }
     if let Err(refusal) = guard::filter(node, &route, &mut request).await {
         return refusal;
+    }
+    if let Some(why) = stray_parameter {
+        return sandboxed(error_page::of_error(&ApiError::illegal(why), accept));
     }
     if is_later && let Err(error) = later::v1::admit(node, &route, &request) {
         return sandboxed(error_page::of_error(&error, accept));
@@ -256,6 +260,10 @@ fn admit(
         if family == Family::ConfigV1 || is_publication(&path) { form_max } else { limits.parameter_bytes };
     if pairs.longest() > longest_max {
         return Err(error_page::tomcat(413));
+    }
+    if pairs.has_name_with_line_break() {
+        let why = "the name of a parameter contains a line break. A value was probably cut at an '&': URL-encode it";
+        return Err(error_page::of_error(&ApiError::illegal(why), accept));
     }
     if let Some(refusal) = firewall::spring(&parts.method, &parts.path, accept) {
         return Err(refusal);

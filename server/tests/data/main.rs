@@ -44,6 +44,7 @@ mod metrics;
 mod migrate;
 mod moving;
 mod nacos2;
+mod named_targets;
 mod node;
 mod operations;
 mod operators;

@@ -21,6 +21,7 @@
 //! | 3.2 | an export by ids stays within its namespace | ids of all namespaces count |
 //! | 3.2 | cards of agents also have the fields of A2A 1.0, and clients are told so | they have the fields that were sent |
 //! | 3.2 | the name of an MCP server has up to 128 characters, also `.` and `/` | 64, and neither |
+//! | 3.3 | a deletion or a clone by ids that names no source namespace stays within the default or the target namespace | ids of all namespaces count |
 //! | 3.3 | clients must log in, unless a setting says otherwise | they need not |
 //!
 //! The format of a node's own files does not depend on it. The rows in a database server are those that the version
@@ -156,6 +157,7 @@ pub enum Behaviour {
     NoDotNames,
     Schemas,
     ExportsOfOneNamespace,
+    IdsOfOneNamespace,
     RenamedFields,
     LaterCards,
     LongMcpNames,
@@ -174,7 +176,7 @@ impl Behaviour {
             Behaviour::AllClusters | Behaviour::EnvelopedParameterErrors | Behaviour::NoDotNames => [3, 2, 0],
             Behaviour::Schemas | Behaviour::ExportsOfOneNamespace => [3, 2, 0],
             Behaviour::LaterCards | Behaviour::LongMcpNames | Behaviour::Library => [3, 2, 0],
-            Behaviour::AgentsInTables => [3, 3, 0],
+            Behaviour::AgentsInTables | Behaviour::IdsOfOneNamespace => [3, 3, 0],
             Behaviour::RenamedFields => [3, 1, 0],
             Behaviour::ClientsLogIn => [3, 3, 0],
             Behaviour::ReportsByGrpc => [2, 2, 1],

@@ -30,8 +30,8 @@ impl RaftHost {
         let peers = self.members.peers();
         let lacks_complete_log = status.is_newcomer || !status.has_entries;
         let all_run = peers.iter().all(|peer| peer.state == MemberState::Up);
-        let is_founded = peers.iter().any(|peer| !voters_of(peer, raft.name()).is_empty())
-            || !status.configuration.peers.is_empty();
+        let is_founded =
+            peers.iter().any(|peer| !voters_of(peer, raft.name()).is_empty()) || !status.configuration.peers.is_empty();
         lacks_complete_log && status.leader.is_none() && all_run && is_founded
     }
 

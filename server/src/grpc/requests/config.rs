@@ -65,11 +65,14 @@ struct Additions {
     effect: Option<String>,
     schema: Option<String>,
     data_key: Option<String>,
+    gray_name: String,
+    gray_rule: String,
 }
 
 bean!(Additions = Additions::default();
     "type" => kind, "tag" => tag, "appName" => app_name, "betaIps" => beta_ips, "config_tags" => config_tags,
-    "desc" => desc, "use" => usage, "effect" => effect, "schema" => schema, "encryptedDataKey" => data_key);
+    "desc" => desc, "use" => usage, "effect" => effect, "schema" => schema, "encryptedDataKey" => data_key,
+    "grayName" => gray_name, "grayRuleExp" => gray_rule);
 
 impl Asked {
     /// Clients from 3.0 on call the default namespace `public`.
@@ -157,6 +160,12 @@ pub(super) async fn publish(request: Request<'_>) -> Answer {
     let user = request.user().await?;
     fields.check_spelling()?;
     let additions = fields.additions.unwrap_or_default();
+    if !java::is_blank(&additions.gray_name) || !java::is_blank(&additions.gray_rule) {
+        return Err(Refusal::answer(
+            INVALID_PARAM,
+            "a gray release is not supported here: use /v3/admin/cs/config/gray",
+        ));
+    }
     let publication = Publication {
         tenant: resource::namespace(java::trim(&fields.tenant)).to_owned(),
         data_id: fields.data_id,
@@ -187,6 +196,9 @@ pub(super) async fn remove(request: Request<'_>) -> Answer {
     let fields: Asked = request.fields()?;
     let user = request.user().await?;
     validate::tag(&fields.tag)?;
+    if !java::is_blank(&fields.cas_md5) {
+        return Err(Refusal::answer(INVALID_PARAM, validate::NO_CONDITIONAL_DELETION));
+    }
     let (key, configs) = (fields.key()?, configs(request.client)?.for_user(user.as_ref()));
     match java::trim(&fields.tag) {
         "" => configs.remove(&key, &source(&request, user.as_ref())).await?,

@@ -7,6 +7,7 @@ use http::Method;
 use tandem_auth::resource;
 use tandem_common::clock::now_ms;
 use tandem_common::clock::{HTTP_DATE, format_utc};
+use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_config::archive::Layout;
 use tandem_config::file_type;
@@ -69,6 +70,12 @@ pub(in crate::http) fn key(params: &Params) -> Result<ConfigKey, ApiError> {
     Ok(ConfigKey::new(data_id, group, java::trim(tenant)))
 }
 
+/// The namespace to which a deletion by ids is limited, given the parameter that names it.
+pub(in crate::http) fn namespace_of_ids<'a>(node: &Node, parameter: Option<&'a str>) -> Option<&'a str> {
+    let default = node.compat().has(Behaviour::IdsOfOneNamespace).then_some("");
+    parameter.map(plain_tenant).or(default)
+}
+
 /// Some endpoints take `public` for the default namespace, which has no name.
 pub(in crate::http) fn plain_tenant(tenant: &str) -> &str {
     resource::namespace(java::trim(tenant))
@@ -121,7 +128,10 @@ fn remove<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         if params.get("delType") == Some("ids") {
             let absent = || ApiError::internal("Required List parameter 'ids' is not present");
             let ids = params.spring_numbers("ids")?.ok_or_else(absent)?;
-            request.configs(node)?.remove_ids(&ids, &source(request)).await?;
+            request
+                .configs(node)?
+                .remove_ids(&ids, namespace_of_ids(node, params.get("tenant")), &source(request))
+                .await?;
             return success(true);
         }
         let key = key(params)?;

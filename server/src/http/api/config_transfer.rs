@@ -148,7 +148,7 @@ pub(in crate::http) async fn archive(
     let mut packer = Packer::new(tempfile::spooled_tempfile_in(in_memory, node.settings.home.join("data")), layout);
     for ids in configs.export_parts(ids, search).await? {
         let mut found = configs.export(&ids).await?;
-        found.retain(|it| !node.compat().has(Behaviour::ExportsOfOneNamespace) || it.key.parts()[2] == search.tenant);
+        found.retain(|it| !node.compat().has(Behaviour::ExportsOfOneNamespace) || it.key.is_in(search.tenant));
         tasks::wait(|| packer.add(&found)).map_err(unwritable)?;
     }
     let (body, download) = match packer.finish().map_err(unwritable)?.into_inner() {
@@ -297,15 +297,17 @@ bean!(Chosen = Chosen::default();
 /// `clone=true`
 pub(super) fn clone<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
-        let cloned = clone_into(node, request, request.params.spring_required("tenant")?).await?;
+        let cloned = clone_into(node, request, "sourceTenant", request.params.spring_required("tenant")?).await?;
         cloned.in_v1("Clone Completed Successfully")
     })
 }
 
-/// Copies the configurations that the body of a request names into a namespace.
+/// Copies the configurations that the body of a request names into a namespace. `source_parameter` is the parameter
+/// that may name the namespace from which they come.
 pub(in crate::http) async fn clone_into(
     node: &Node,
     request: &Request,
+    source_parameter: &str,
     namespace: &str,
 ) -> Result<Transferred, ApiError> {
     let tenant = plain_tenant(namespace);
@@ -321,7 +323,13 @@ pub(in crate::http) async fn clone_into(
     }
     let ids: Vec<_> = chosen.iter().map(|chosen| chosen.id).collect();
     let _turn = node.configs()?.transfers.acquire().await;
-    let found = configs.export(&ids).await?;
+    let mut found = configs.export(&ids).await?;
+    // The official consoles before 3.2 send this parameter without a value, whatever the source is.
+    let named_source = request.params.get_joined(source_parameter).filter(|source| !java::is_blank(source));
+    let default_source = node.compat().has(Behaviour::IdsOfOneNamespace).then_some(tenant);
+    if let Some(source) = named_source.map(plain_tenant).or(default_source) {
+        found.retain(|config| config.key.is_in(source));
+    }
     if found.is_empty() {
         return refused(Rejection::NoData);
     }

@@ -255,8 +255,9 @@ async fn describe(call: Call<'_>) -> Outcome {
     };
     let source = call.source()?;
     let source = Source { user: source.user.or(create_user), ..source };
+    let replaces = present_md5(call.request).or(md5);
     configs
-        .publish(&Publication { data_id, group, tenant, replaces: md5, formal, ..Publication::default() }, &source)
+        .publish(&Publication { data_id, group, tenant, replaces, formal, ..Publication::default() }, &source)
         .await?;
     ok(true)
 }

@@ -9,7 +9,7 @@ use tandem_naming::model::validate::illegal_characters;
 use super::call::Call;
 use super::config::{Basic, OF_V3};
 use super::envelope::{Failure, Outcome, enveloped, ok};
-use crate::http::api::config::source;
+use crate::http::api::config::{namespace_of_ids, source};
 use crate::http::api::config_listener::{listened_by, listeners_of};
 use crate::http::api::config_transfer::{self, Rejection, Transferred};
 use crate::http::guard::Resource;
@@ -71,7 +71,8 @@ fn ids(call: Call<'_>) -> Result<Vec<i64>, ApiError> {
 
 async fn remove(call: Call<'_>) -> Outcome {
     call.argument("ids", "List")?;
-    call.configs()?.remove_ids(&ids(call)?, &source(call.request)).await?;
+    let namespace = namespace_of_ids(call.node, call.request.params.get_joined("namespaceId"));
+    call.configs()?.remove_ids(&ids(call)?, namespace, &source(call.request)).await?;
     ok(true)
 }
 
@@ -102,7 +103,8 @@ async fn import(call: Call<'_>) -> Outcome {
 }
 
 async fn clone(call: Call<'_>) -> Outcome {
-    transferred(config_transfer::clone_into(call.node, call.request, call.argument("namespaceId", "String")?).await?)
+    let target = call.argument("namespaceId", "String")?;
+    transferred(config_transfer::clone_into(call.node, call.request, "sourceNamespaceId", target).await?)
 }
 
 async fn listeners(call: Call<'_>) -> Outcome {

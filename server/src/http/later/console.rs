@@ -112,7 +112,7 @@ async fn search(call: Call<'_>) -> Outcome {
 
 async fn clone(call: Call<'_>) -> Outcome {
     let namespace = call.argument("targetNamespaceId", "String")?;
-    config_list::transferred(config_transfer::clone_into(call.node, call.request, namespace).await?)
+    config_list::transferred(config_transfer::clone_into(call.node, call.request, "namespaceId", namespace).await?)
 }
 
 async fn instances(call: Call<'_>) -> Outcome {

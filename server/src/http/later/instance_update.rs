@@ -1,8 +1,8 @@
 //! An operator's changes to instances ([`tandem_naming_service::overrides`]).
 
 use serde_json::json;
-use tandem_naming::model::ServiceId;
 use tandem_naming::model::validate::{group_of, name_of};
+use tandem_naming::model::{InstanceKey, ServiceId};
 use tandem_naming::write::metadata_batch::Action;
 use tandem_naming_service::overrides::Patch;
 
@@ -81,6 +81,17 @@ async fn remove_metadata(call: Call<'_>) -> Outcome {
     edit_metadata(call, Action::Remove).await
 }
 
+/// Keeps the instances of the kind that `consistencyType` names. Each comes with whether it is ephemeral.
+fn of_named_kind(call: Call<'_>, mut instances: Vec<(InstanceKey, bool)>) -> Result<Vec<(InstanceKey, bool)>, Failure> {
+    match call.given("consistencyType") {
+        None => {}
+        Some("ephemeral") => instances.retain(|(_, is_ephemeral)| *is_ephemeral),
+        Some("persist") => instances.retain(|(_, is_ephemeral)| !is_ephemeral),
+        Some(_) => return Err(PARAMETER_INVALID.because("Param 'consistencyType' must be ephemeral or persist")),
+    }
+    Ok(instances)
+}
+
 async fn edit_metadata(call: Call<'_>, action: Action) -> Outcome {
     let (id, naming) = (call.service()?, &call.node.naming);
     call.field("metadata", "String")?;
@@ -88,7 +99,11 @@ async fn edit_metadata(call: Call<'_>, action: Action) -> Outcome {
     let invalid = || PARAMETER_INVALID.because("Param 'instances' is no JSON array of instances");
     let named =
         call.given("instances").map(|text| instance_metadata::addresses(text).ok_or_else(invalid)).transpose()?;
-    let addresses = naming.registered(&id, &named.unwrap_or_default());
+    let addresses = match named {
+        Some(named) if named.is_empty() => Vec::new(),
+        Some(named) => naming.registered(&id, &named),
+        None => of_named_kind(call, naming.registered(&id, &[]))?,
+    };
     let updated = naming.edit_metadata(&id, &addresses, &call.metadata()?.unwrap_or_default(), action).await?;
     ok(json!({"updated": updated}))
 }
