@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tandem_ai::library::{Draft, Kind};
+use tandem_ai::library::{Kind, Package};
 use tandem_auth::resource;
 use tandem_auth::token::Tokens;
 use tandem_cluster::conf_syntax;
@@ -174,7 +174,7 @@ fn text(bytes: &[u8]) {
     let _ = Command::read(bytes);
     let _ = archive::unpack(Cursor::new(bytes));
     let _ = tandem_config::archive::read(bytes);
-    let _ = [Kind::Skill, Kind::AgentSpec].map(|kind| Draft::unpack(kind, bytes));
+    let _ = [Kind::Skill, Kind::AgentSpec].map(|kind| Package::unpack(kind, bytes));
     let _ = tandem_text::Text::decode(bytes).map(|text| text.properties());
     let _ = Key::of(bytes);
     let _ = record::meta(bytes);

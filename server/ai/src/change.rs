@@ -11,9 +11,9 @@ use tandem_config::key::ConfigKey;
 use tandem_config::store::together::Edit;
 use tandem_config::store::write::{Formal, Source};
 
+use crate::Registries;
 use crate::documents::{Document, parsed};
 use crate::error::{CONFLICT, Result};
-use crate::{Registries, json};
 
 /// Attempts at a change while others change the entry, and the longest pause between two.
 const ATTEMPTS: usize = 100;
@@ -50,15 +50,20 @@ impl<'a> Change<'a> {
 
     /// Creates or replaces a document of the entry with this name.
     pub(crate) async fn put<T: Document>(&mut self, data_id: &str, name: &str, document: &T) -> Result<()> {
+        self.put_json::<T>(data_id, name, document.to_json().into()).await
+    }
+
+    /// As [`Change::put`], with the result of [`Document::to_json`].
+    pub(crate) async fn put_json<T: Document>(&mut self, data_id: &str, name: &str, content: Arc<str>) -> Result<()> {
         self.registries.naming.check_parameter(Parameter::DataId, data_id)?;
         let formal = Formal {
-            content: json::without_nulls(document).to_string().into(),
+            content,
             app_name: Some(name.to_owned()),
             config_tags: Some(T::tags(name)),
             file_type: Some("json".to_owned()),
             ..Formal::default()
         };
-        self.edit(self.registries.key::<T>(data_id), Some(formal)).await
+        self.edit::<T>(data_id, Some(formal)).await
     }
 
     /// Makes it a condition that no other document of its kind has a tag of the one that was put last.
@@ -70,13 +75,20 @@ impl<'a> Change<'a> {
 
     /// Removes a document, also a damaged one.
     pub(crate) async fn remove<T: Document>(&mut self, data_id: &str) -> Result<()> {
-        self.edit(self.registries.key::<T>(data_id), None).await
+        self.edit::<T>(data_id, None).await
     }
 
-    async fn edit(&mut self, key: ConfigKey, next: Option<Formal>) -> Result<()> {
-        let present_md5 = self.content(&key).await?.map(|(_, md5)| md5);
+    async fn edit<T: Document>(&mut self, data_id: &str, next: Option<Formal>) -> Result<()> {
+        let key = self.registries.key::<T>(data_id);
+        let was_read = self.read.contains_key(&key);
+        let (present, present_md5) = self.content(&key).await?.unzip();
+        if !was_read {
+            // The deletion of an entry must not hold all its versions in memory.
+            self.read.remove(&key);
+        }
+        let grows_from = if T::GROWS { present } else { None };
         if present_md5.is_some() || next.is_some() {
-            self.edits.push(Edit { key, present_md5, next, unique_tag: None });
+            self.edits.push(Edit { key, present_md5, next, unique_tag: None, grows_from });
         }
         Ok(())
     }

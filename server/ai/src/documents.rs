@@ -15,15 +15,27 @@ use crate::{Registries, json};
 /// The content of a configuration of a registry.
 pub(crate) trait Document: Serialize + DeserializeOwned {
     const GROUP: &'static str;
+    /// Whether it grows at its end with most changes. The history then keeps only its latest former contents.
+    const GROWS: bool = false;
 
     /// The tags by which official nodes find the configuration of the entry with this name.
     fn tags(name: &str) -> String;
+
+    /// Reads a stored content.
+    fn from_json(json: &[u8]) -> serde_json::Result<Self> {
+        json::parse(json)
+    }
+
+    /// The content to store.
+    fn to_json(&self) -> String {
+        json::without_nulls(self).to_string()
+    }
 }
 
 /// Reads a content.
-pub(crate) fn parsed<T: DeserializeOwned>(key: &ConfigKey, content: &[u8]) -> Result<T> {
+pub(crate) fn parsed<T: Document>(key: &ConfigKey, content: &[u8]) -> Result<T> {
     let unreadable = |error| format!("the configuration {:?} is no entry of a registry: {error}", key.as_str());
-    json::parse(content).map_err(|error| UNREADABLE.because(unreadable(error)))
+    T::from_json(content).map_err(|error| UNREADABLE.because(unreadable(error)))
 }
 
 impl Registries<'_> {

@@ -20,6 +20,7 @@ pub struct Code {
 }
 
 pub(crate) const MISSING: Code = Code { status: 400, number: 10_000, title: "parameter missing" };
+pub(crate) const ACCESS_DENIED: Code = Code { status: 403, number: 10_001, title: "access denied" };
 pub(crate) const INVALID: Code = Code { status: 400, number: 20_002, title: "parameter validate error" };
 pub(crate) const NOT_FOUND: Code = Code { status: 404, number: 20_004, title: "resource not found" };
 pub(crate) const CONFLICT: Code = Code { status: 409, number: 20_005, title: "resource conflict" };

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 /// An object whose fields the registries do not interpret.
 pub type Object = serde_json::Map<String, Value>;
@@ -33,6 +34,17 @@ pub fn without_nulls(document: &impl Serialize) -> Value {
     let mut value = serde_json::to_value(document).unwrap_or_default();
     drop_nulls(&mut value);
     value
+}
+
+/// As [`text`], for a value that is not parsed yet. A long array or object keeps its form, because a tree of its values would take
+/// up to a hundred times its bytes.
+pub(crate) fn text_of_raw(raw: &RawValue) -> String {
+    const PARSED_BYTES_MAX: usize = 16 << 10;
+    let json = raw.get();
+    if json.len() > PARSED_BYTES_MAX && !json.starts_with('"') {
+        return json.to_owned();
+    }
+    parse(json.as_bytes()).map_or_else(|_| json.to_owned(), |value| text(&value))
 }
 
 /// A text, or a number that stands for one.

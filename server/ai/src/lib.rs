@@ -27,16 +27,25 @@ use tandem_auth::resource::{self, Action};
 use tandem_common::clock::format_utc;
 use tandem_common::compat::Parameter;
 use tandem_config::Configs;
+use tandem_config::permitted::Requester;
 use tandem_config::store::write::Source;
 use tandem_naming::model::{Instance, ServiceId};
 use tandem_naming::read::service_info::InfoQuery;
 use tandem_naming_service::{NamingService, rules};
 
 use self::error::{INVALID, Result};
-pub use self::names::{Listing, NameIndex};
+pub use self::names::Listing;
+use self::names::NameIndex;
 
 /// Maximum number of versions of an entry.
 const VERSIONS_MAX: usize = 1_000;
+
+/// What the registries of a node keep in memory between requests.
+#[derive(Debug, Default)]
+pub struct RegistryState {
+    names: NameIndex,
+    large_contents: library::LargeContents,
+}
 
 /// The registries in one namespace, limited to the permissions of a user.
 #[derive(Debug, Clone, Copy)]
@@ -44,25 +53,36 @@ pub struct Registries<'a> {
     configs: &'a Arc<Configs>,
     naming: &'a NamingService,
     names: &'a NameIndex,
+    large_contents: &'a library::LargeContents,
+    requester: Requester<'a>,
+    /// The user whose permissions are checked.
     user: Option<&'a User>,
     /// The namespace as configurations name it.
     tenant: &'a str,
 }
 
 impl<'a> Registries<'a> {
-    /// The registries of a namespace. Without a user, everything is permitted.
+    /// The registries of a namespace.
     ///
     /// # Errors
     /// If the name of the namespace is invalid.
     pub fn new(
         configs: &'a Arc<Configs>,
         naming: &'a NamingService,
-        names: &'a NameIndex,
-        user: Option<&'a User>,
+        state: &'a RegistryState,
+        requester: Requester<'a>,
         namespace: &'a str,
     ) -> Result<Self> {
         naming.check_parameter(Parameter::Namespace, namespace)?;
-        Ok(Registries { configs, naming, names, user, tenant: resource::namespace(rules::namespace(namespace)) })
+        Ok(Registries {
+            configs,
+            naming,
+            names: &state.names,
+            large_contents: &state.large_contents,
+            requester,
+            user: requester.checked_user(),
+            tenant: resource::namespace(rules::namespace(namespace)),
+        })
     }
 
     /// The namespace as services name it.
@@ -74,7 +94,7 @@ impl<'a> Registries<'a> {
         Ok(self.user.map_or(Ok(()), |user| user.check(&resource::of_ai(self.tenant, name), action))?)
     }
 
-    /// Checks that the user may write some entry of the namespace, before an archive that names the entry is unpacked.
+    /// Checks that the user may write some entry of the namespace, before the rest of a request is looked at.
     ///
     /// # Errors
     /// Without any such permission.

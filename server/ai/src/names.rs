@@ -19,7 +19,7 @@ const PAGE_BYTES_MAX: usize = 32 << 20;
 
 /// The summaries among the configurations of a node. It follows them when it is used.
 #[derive(Debug, Default)]
-pub struct NameIndex(Mutex<Summaries>);
+pub(crate) struct NameIndex(Mutex<Summaries>);
 
 /// By namespace and group.
 type Summaries = HashMap<[String; 2], Names>;

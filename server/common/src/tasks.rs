@@ -38,6 +38,14 @@ pub fn wait<T>(blocking: impl FnOnce() -> T) -> T {
     }
 }
 
+/// Work on more bytes than this is too long for a thread that also serves heartbeats.
+pub const LARGE_BYTES: usize = 256 * 1024;
+
+/// Does work on this many bytes. Other tasks, such as heartbeats, go on meanwhile.
+pub fn apart_if_large<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
+    if bytes > LARGE_BYTES { wait(work) } else { work() }
+}
+
 /// Handles items on all processors at once, and returns when all are done. A runtime with one thread, such as that of a
 /// simulation, handles them in order.
 pub fn on_all_processors<T: Send>(items: Vec<T>, handle: impl Fn(T) + Sync) {

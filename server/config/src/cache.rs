@@ -33,7 +33,7 @@ pub struct Followed {
 }
 
 fn is_in(groups: &[&str], key: &ConfigKey) -> bool {
-    key.as_str().split('+').nth(1).is_some_and(|group| groups.contains(&group))
+    groups.contains(&key.escaped_group())
 }
 
 /// The configurations.

@@ -44,6 +44,11 @@ impl ConfigKey {
         tandem_auth::resource::namespace(&tenant) == tandem_auth::resource::namespace(namespace)
     }
 
+    /// The group as the whole text has it. It needs no allocation.
+    pub(crate) fn escaped_group(&self) -> &str {
+        self.0.split('+').nth(1).unwrap_or_default()
+    }
+
     /// The namespace as the whole text has it. It needs no allocation.
     pub(crate) fn escaped_tenant(&self) -> &str {
         self.0.split('+').nth(2).unwrap_or_default()

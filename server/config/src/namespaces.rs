@@ -51,11 +51,15 @@ impl Namespace {
 /// Counts only the configurations that a user may read, and none for a caller that is not logged in.
 pub fn count_for<'a>(namespaces: impl IntoIterator<Item = &'a mut Namespace>, configs: Option<Permitted<'_>>) {
     let mut counts = None;
+    let mut barred_counts = None;
     for Namespace { namespace, config_count, .. } in namespaces {
         let tenant = tandem_auth::resource::namespace(namespace);
         *config_count = match configs {
             None => 0,
-            Some(configs) if configs.may_read_all(tenant) => *config_count,
+            Some(configs) if configs.may_read_all(tenant) => {
+                let barred = barred_counts.get_or_insert_with(|| configs.barred_counts()).get(tenant);
+                (*config_count - barred.unwrap_or(&0)).max(0)
+            }
             Some(configs) => counts.get_or_insert_with(|| configs.counts()).get(tenant).copied().unwrap_or(0),
         };
     }

@@ -1,5 +1,9 @@
 //! The configuration service for one user. Each permission is checked on the configuration that is read or written,
 //! whatever a request calls it. Lists are filtered before they are counted and paged.
+//!
+//! Only administrators reach the configurations of prompts, skills and agent specifications (`requester`).
+
+mod requester;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,6 +14,7 @@ use tandem_common::clock::now_ms;
 use tandem_database::DatabaseError;
 use tandem_database::page::Page;
 
+pub use self::requester::{LIBRARY_GROUPS, Requester, is_library_group};
 use super::error::ConfigError;
 use super::key::ConfigKey;
 use super::labels::{self, LabelRule, Labels};
@@ -55,13 +60,20 @@ type Result<T> = std::result::Result<T, AccessError>;
 #[derive(Debug, Clone, Copy)]
 pub struct Permitted<'a> {
     configs: &'a Arc<Configs>,
+    requester: Requester<'a>,
+    /// The user whose permissions are checked.
     user: Option<&'a User>,
 }
 
 impl Configs {
     /// The service for a user. Without one, everything is permitted.
     pub fn for_user<'a>(self: &'a Arc<Self>, user: Option<&'a User>) -> Permitted<'a> {
-        Permitted { configs: self, user }
+        self.for_requester(user.into())
+    }
+
+    /// The service for the sender of a request.
+    pub fn for_requester<'a>(self: &'a Arc<Self>, requester: Requester<'a>) -> Permitted<'a> {
+        Permitted { configs: self, requester, user: requester.checked_user() }
     }
 }
 
@@ -72,6 +84,9 @@ fn ids(page: Page<&Named>) -> Page<i64> {
 impl Permitted<'_> {
     /// Checks the permission for a configuration, or for all of a namespace if the data id is empty.
     pub fn check(self, key: &ConfigKey, action: Action) -> Result<()> {
+        if self.requester.is_barred_from(key) {
+            return Err(tandem_auth::not_allowed(&key.resource(), action).into());
+        }
         Ok(self.user.map_or(Ok(()), |user| user.check(&key.resource(), action))?)
     }
 
@@ -82,10 +97,10 @@ impl Permitted<'_> {
 
     /// Whether a list may show a configuration.
     pub fn may_read(self, key: &ConfigKey) -> bool {
-        self.user.is_none_or(|user| user.may(&key.resource(), Action::Read))
+        !self.requester.is_barred_from(key) && self.user.is_none_or(|user| user.may(&key.resource(), Action::Read))
     }
 
-    /// Whether a list may show all configurations of a namespace.
+    /// Whether a list may show all configurations of a namespace, except those that only administrators reach.
     pub fn may_read_all(self, tenant: &str) -> bool {
         self.user.is_none_or(|user| user.may_all(Kind::Config, tenant, Action::Read))
     }
@@ -117,7 +132,12 @@ impl Permitted<'_> {
     /// A page of the changes of a configuration.
     pub async fn changes(self, key: &ConfigKey, page: i32, size: i32) -> Result<Page<Change>> {
         self.check(key, Action::Read)?;
-        Ok(self.configs.store.changes(key, page, size).await?)
+        let changes = self.configs.store.changes(key, page, size).await?;
+        // The collation of a database server may take another spelling of a group for the same.
+        if let Some(barred) = changes.page_items.iter().map(Change::key).find(|it| self.requester.is_barred_from(it)) {
+            self.check(&barred, Action::Read)?;
+        }
+        Ok(changes)
     }
 
     /// A change with its content, by the id of the change.
@@ -134,6 +154,11 @@ impl Permitted<'_> {
         change.iter().try_for_each(|change| self.check(&change.key(), Action::Read)).map(|()| change)
     }
 
+    /// The same search without the configurations that only administrators reach, unless the requester is one.
+    fn narrowed(self, search: Search<'_>) -> Search<'_> {
+        Search { hides_library: !self.requester.is_privileged(), ..search }
+    }
+
     /// The readable configurations that a search finds. `None` if all are readable, and only the database can search.
     async fn found(self, search: Search<'_>, is_by_name: bool) -> Result<Option<Arc<[Named]>>> {
         if self.may_read_all(search.tenant) {
@@ -146,6 +171,7 @@ impl Permitted<'_> {
 
     /// A page of the readable configurations that a search finds.
     pub async fn search(self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Listed>> {
+        let search = self.narrowed(search);
         let found = self.found(search, search.is_blur).await?;
         let named = found.as_ref().map(|found| Page::of(found.iter(), page, size));
         match named.clone().and_then(|named| self.configs.listed_from_cache(named, search)) {
@@ -156,6 +182,7 @@ impl Permitted<'_> {
 
     /// The same without contents.
     pub async fn summaries(self, search: Search<'_>, page: i32, size: i32) -> Result<Page<Summary>> {
+        let search = self.narrowed(search);
         let found = self.found(search, false).await?;
         let named = found.as_ref().map(|found| Page::of(found.iter(), page, size));
         match named.clone().and_then(|named| self.configs.summaries_from_cache(named)) {
@@ -166,8 +193,20 @@ impl Permitted<'_> {
 
     /// The number of readable configurations in each namespace that has some.
     pub(crate) fn counts(self) -> HashMap<String, i64> {
+        self.counts_of(|key| self.may_read(key))
+    }
+
+    /// The same for the configurations that are closed to the requester, whatever its permissions are.
+    pub(crate) fn barred_counts(self) -> HashMap<String, i64> {
+        if self.requester.is_privileged() {
+            return HashMap::new();
+        }
+        self.counts_of(|key| self.requester.is_barred_from(key))
+    }
+
+    fn counts_of(self, is_counted: impl Fn(&ConfigKey) -> bool) -> HashMap<String, i64> {
         let mut counts = HashMap::new();
-        for key in self.configs.cache.keys().iter().filter(|key| self.may_read(key)) {
+        for key in self.configs.cache.keys().iter().filter(|key| is_counted(key)) {
             let [.., tenant] = key.parts();
             *counts.entry(tenant).or_default() += 1;
         }
@@ -177,6 +216,7 @@ impl Permitted<'_> {
     /// These ids, or without ids those of the readable configurations that a search finds, in parts for
     /// [`Permitted::export`].
     pub async fn export_parts(self, ids: &[i64], search: Search<'_>) -> Result<Vec<Vec<i64>>> {
+        let search = self.narrowed(search);
         let readable = if ids.is_empty() { self.found(search, false).await? } else { None };
         let readable = readable.map(|found| found.iter().map(|(id, _)| *id).collect());
         Ok(self.configs.store.export_parts(ids, search, readable).await?)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tandem_ai::NameIndex;
+use tandem_ai::RegistryState;
 use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
 use tandem_common::telemetry::alarm::Alarm;
@@ -50,8 +50,8 @@ pub trait Host: Sync {
     fn naming(&self) -> Reader<'_> {
         self.naming_service().read()
     }
-    /// The index of MCP servers and agents.
-    fn ai_names(&self) -> Result<&NameIndex, Failure>;
+    /// What the AI registries keep in memory.
+    fn ai_state(&self) -> Result<&RegistryState, Failure>;
     /// The members of the cluster.
     fn members(&self) -> &Members;
     /// The figures of the last minutes.

@@ -180,7 +180,7 @@ async fn frame(visit: &Visit<'_>, template: &str, failure: Option<Failure>) -> V
         has_default_password => visit.user.as_ref().is_some_and(|user| user.has_default_password()),
         is_open => !request.needs_login,
         is_open_to_clients => !request.clients_need_login,
-        has_ai => visit.host.ai_names().is_ok(),
+        has_ai => visit.host.ai_state().is_ok(),
         is_admin => visit.is_admin(),
         allowances => sees_cluster.then(|| visit.host.allowances().join(",")),
         alarms => sees_cluster.then(|| alarms::banners(visit)),

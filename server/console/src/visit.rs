@@ -8,7 +8,7 @@ use tandem_auth::User;
 use tandem_auth::resource::{self, Action, Kind};
 use tandem_common::budget::Asker;
 use tandem_common::clock::now_ms;
-use tandem_config::permitted::Permitted;
+use tandem_config::permitted::{Permitted, Requester};
 use tandem_config::store::write::Source;
 
 use crate::exchange::Request;
@@ -121,7 +121,7 @@ impl<'a> Visit<'a> {
     }
 
     pub(crate) fn may(&self, resource: &str, action: Action) -> bool {
-        !self.request.needs_login || self.user.as_ref().is_some_and(|user| user.may(resource, action))
+        !self.request.needs_login || self.user.as_ref().is_some_and(|user| Requester::User(user).may(resource, action))
     }
 
     /// Whether the user has this permission for some things of a kind in a namespace.

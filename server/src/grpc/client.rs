@@ -212,7 +212,7 @@ impl Client {
         self.state.lock().about.get_or_insert(Arc::new(about));
         self.set_up.notify_waiters();
         if setup.abilities.is_some() {
-            let of_ai = match self.node.ai_names() {
+            let of_ai = match self.node.ai_state() {
                 Ok(_) if self.node.compat().has(Behaviour::LaterCards) => {
                     r#","mcp":true,"agent":true,"agentCardV1":true"#
                 }

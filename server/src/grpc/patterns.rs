@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use tandem_auth::resource;
 use tandem_config::key::ConfigKey;
+use tandem_config::permitted::is_library_group;
 use tandem_naming::model::validate;
 use tokio::sync::watch;
 
@@ -68,7 +69,11 @@ impl Pattern {
             Kind::Configs => {
                 let keys = node.configs.get().map(|configs| configs.cache.keys()).unwrap_or_default();
                 for [data_id, group, tenant] in keys.iter().map(ConfigKey::parts) {
-                    if tenant == resource::namespace(namespace) && is_meant(&group, &data_id) {
+                    // Clients of all users share the result, so it has nothing that only administrators may read.
+                    if tenant == resource::namespace(namespace)
+                        && is_meant(&group, &data_id)
+                        && !is_library_group(&group)
+                    {
                         found.push(ConfigKey::new(&data_id, &group, namespace).as_str().into());
                     }
                 }

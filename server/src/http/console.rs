@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use http::Method;
 use parking_lot::Mutex;
-use tandem_ai::NameIndex;
+use tandem_ai::RegistryState;
 use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
 use tandem_common::settings::auth::OperatorSide;
@@ -175,10 +175,10 @@ impl Host for Serving<'_> {
         &self.node.naming
     }
 
-    fn ai_names(&self) -> Result<&NameIndex, Failure> {
+    fn ai_state(&self) -> Result<&RegistryState, Failure> {
         let absent =
             |why| Failure::new(404, "This node has no AI registries.", "此节点未启用 AI 注册中心。").because(why);
-        self.node.ai_names().map_err(absent)
+        self.node.ai_state().map_err(absent)
     }
 
     fn members(&self) -> &Members {

@@ -17,13 +17,13 @@ use tandem_common::budget::Asker;
 use tandem_common::java;
 use tandem_common::settings::auth::OperatorSide;
 use tandem_common::telemetry::audit;
-use tandem_config::permitted::Permitted;
+use tandem_config::permitted::{Permitted, Requester, is_library_group};
 use tandem_naming::model::health_checker::Secrets;
 use tandem_naming::model::{ServiceId, validate};
 use tandem_naming_service::permitted::resource_of;
 
 use super::content_type::{self, Accept};
-use super::request::{Params, Request};
+use super::request::{OpenClient, Params, Request};
 use super::response::{ApiError, JSON, Response};
 use super::routes::{Caller, Family, Route};
 use super::{cors, error_page, later, sites};
@@ -139,6 +139,9 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
             node.callers.log_stranger(request.peer.ip(), route.path);
             return Err(tandem_auth::not_allowed(route.path, Action::Write));
         }
+        if node.needs_operator_login() && is_of_clients(route, &request.params) {
+            request.open_client = open_client(node, route, request).await;
+        }
         return Ok(());
     }
     let Guard { resource, action } = match route.guard {
@@ -182,6 +185,20 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
     Ok(())
 }
 
+/// The caller of the client API, where only operators must log in. Its login counts for prompts, skills and agent specifications,
+/// and is not verified for other requests. `None` for a member.
+async fn open_client(node: &Node, route: &Route, request: &Request) -> Option<OpenClient> {
+    let names_library_group = |name| request.params.get(name).is_some_and(is_library_group);
+    if !route.path.starts_with("/v3/client/ai/") && !["group", "groupName"].into_iter().any(names_library_group) {
+        return Some(OpenClient { user: None });
+    }
+    if node.callers.may_be_member(request.peer) && has_secret(node, request) {
+        return None;
+    }
+    let user = if has_credentials(request) { user(node, request).await.ok() } else { None };
+    Some(OpenClient { user })
+}
+
 /// Whether a request needs no login.
 fn is_open(node: &Node, route: &Route, request: &Request) -> bool {
     !node.needs_login_at(side(route)) || !node.needs_login() && is_of_clients(route, &request.params)
@@ -219,9 +236,17 @@ pub(super) fn is_of_clients(route: &Route, params: &Params) -> bool {
 }
 
 impl Request {
+    /// The sender of this request.
+    pub(super) fn requester(&self) -> Requester<'_> {
+        match &self.open_client {
+            Some(client) => Requester::OpenClient(client.user.as_ref()),
+            None => self.user.as_ref().into(),
+        }
+    }
+
     /// The configuration service for the user of this request.
     pub(super) fn configs<'a>(&'a self, node: &'a Node) -> Result<Permitted<'a>, ApiError> {
-        Ok(node.configs()?.for_user(self.user.as_ref()))
+        Ok(node.configs()?.for_requester(self.requester()))
     }
 
     /// Whether the caller sees the secrets in the health checks of a service.

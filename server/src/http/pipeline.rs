@@ -297,6 +297,7 @@ fn admit(
         is_https: node.settings.https.is_some(),
         is_member: false,
         user: None,
+        open_client: None,
     })
 }
 
@@ -365,13 +366,13 @@ fn redirect(node: &Node, router: &Router, parts: &Head) -> Response {
     response
 }
 
-/// Whether configurations are published or imported, or archives are uploaded, at this path.
+/// Whether configurations are published or imported, or prompts and archives are sent, at this path.
 pub(super) fn is_publication(path: &str) -> bool {
     matches!(path, "/v1/cs/configs" | "/v1/cs/configs/" | "/v2/cs/config" | "/v3/admin/cs/config" | later::IMPORT)
         || matches!(path, "/v3/console/cs/config" | later::CONSOLE_IMPORT)
         || path == later::GRAY
         || tandem_console::takes_contents(path)
-        || later::UPLOADS.contains(&path)
+        || later::LIBRARY_CONTENTS.contains(&path)
 }
 
 /// The official `TrafficReviseFilter`: refuses limited URLs, and requests that the present status does not admit.

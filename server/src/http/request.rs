@@ -39,6 +39,15 @@ pub struct Request {
     pub is_member: bool,
     /// The user who is logged in; only known on guarded routes, and when callers must log in.
     pub user: Option<User>,
+    /// Set for a request to the client API of a node at which only operators must log in.
+    pub open_client: Option<OpenClient>,
+}
+
+/// A client that needs no login.
+#[derive(Debug, Clone)]
+pub struct OpenClient {
+    /// The user who has logged in anyway. It is only looked up for prompts, skills and agent specifications.
+    pub user: Option<User>,
 }
 
 impl Request {
@@ -173,6 +182,7 @@ mod tests {
                 is_https: false,
                 is_member: false,
                 user: None,
+                open_client: None,
             };
             request.client_address()
         };

@@ -1,6 +1,10 @@
 //! Prompts, skills and agent specifications, and the fields that later versions have added to servers and agents. The official
 //! clients judge them in the nightly group `newest-clients`.
 
+mod access;
+mod sizes;
+mod versions;
+
 use std::io::{Cursor, Read as _, Write as _};
 
 use serde_json::{Value, json};
@@ -20,15 +24,23 @@ fn named<'a>(name: &'a str, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a st
     [&["name", "promptKey", "skillName", "agentSpecName"].map(|key| (key, name)), more].concat()
 }
 
-fn upload(api: &Api<'_>, kind: &str, query: &str, files: &[(&str, &[u8])]) -> (u16, String) {
+fn zip_of(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
     for (path, content) in files {
         zip.start_file(*path, SimpleFileOptions::default()).unwrap();
         zip.write_all(content).unwrap();
     }
+    zip.finish().unwrap().into_inner()
+}
+
+fn upload(api: &Api<'_>, kind: &str, query: &str, files: &[(&str, &[u8])]) -> (u16, String) {
+    send_file(api, &format!("/v3/admin/ai/{kind}/upload"), query, &zip_of(files))
+}
+
+fn send_file(api: &Api<'_>, path: &str, query: &str, zip: &[u8]) -> (u16, String) {
     let head = b"--edge\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-    let body = [head, &zip.finish().unwrap().into_inner()[..], b"\r\n--edge--\r\n"].concat();
-    let line = format!("POST /v3/admin/ai/{kind}/upload?accessToken={}&{query}", api.token);
+    let body = [head, zip, b"\r\n--edge--\r\n"].concat();
+    let line = format!("POST {path}?accessToken={}&{query}", api.token);
     let (status, said) = api.node.call(&line, "Content-Type: multipart/form-data; boundary=edge", &body);
     (status, String::from_utf8_lossy(&said).into_owned())
 }
@@ -97,11 +109,11 @@ fn clients_get_the_online_versions_of_every_kind_also_from_a_backup() {
         };
         assert!(get(&[]).unwrap().contains("second") && get(&[("label", "stable")]).unwrap().contains("first"));
         assert!(!get(&[]).unwrap().contains("third"), "nothing of a draft is served");
-        assert_eq!([get(&[("version", "0.0.3")]), get(&[("label", "unknown")])], [Err(404), Err(404)]);
+        assert_eq!(get(&[("version", "0.0.3")]), Err(404));
         assert_eq!(data(&admin, &format!("ai/{kind}/list"), &[])["totalCount"], 1);
         for version in ["0.0.2", ""] {
             change("POST", "/offline", version);
-            assert_eq!(get(&[]), Err(404));
+            assert_eq!(get(&[("version", version)]), Err(404));
             change("POST", "/online", version);
         }
         change("POST", "/submit", "");

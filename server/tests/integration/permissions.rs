@@ -166,6 +166,7 @@ async fn no_route_is_open_that_should_be_closed() {
     stranger
         .done(&format!("POST /v3/admin/ai/prompt?namespaceId=own&promptKey=e&template={SECRET_CONTENT}"), &admin)
         .await;
+    stranger.done("PUT /v3/admin/ai/prompt/scope?namespaceId=own&promptKey=e&scope=PUBLIC", &admin).await;
 
     assert_eq!(stranger.passes("").await, Default::default());
     let typed =

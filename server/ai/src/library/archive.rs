@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read as _, Write as _};
 
+use tandem_config::archive::decoded_name;
 use zip::result::ZipResult;
 use zip::write::SimpleFileOptions;
 use zip::{ZipArchive, ZipWriter};
@@ -16,8 +17,25 @@ const BYTES_MAX: usize = 7 << 20;
 const FILES_MAX: usize = 500;
 const PATH_BYTES_MAX: usize = 512;
 
-/// Contents by their paths.
-pub(super) type Files = BTreeMap<String, Vec<u8>>;
+/// The Unix mode of a file that can be run, and of any other file. Further bits are dropped, because clients apply them.
+const EXECUTABLE_MODE: u32 = 0o755;
+const PLAIN_MODE: u32 = 0o644;
+
+/// A file in an archive.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Unpacked {
+    pub(super) bytes: Vec<u8>,
+    pub(super) is_executable: bool,
+}
+
+impl From<Vec<u8>> for Unpacked {
+    fn from(bytes: Vec<u8>) -> Self {
+        Unpacked { bytes, is_executable: false }
+    }
+}
+
+/// Files by their paths.
+pub(super) type Files = BTreeMap<String, Unpacked>;
 
 fn unreadable(error: impl std::fmt::Display) -> AiError {
     INVALID.because(format!("the file is no readable zip archive: {error}"))
@@ -56,27 +74,33 @@ pub(super) fn unpack(zip: &[u8]) -> Result<Files> {
         if file.is_dir() {
             continue;
         }
-        let path = checked(&file.name().map_err(unreadable)?)?;
+        let unknown_encoding = || {
+            let name = String::from_utf8_lossy(file.name_raw());
+            INVALID.because(format!("the path {name:?} in the archive is neither UTF-8 nor GBK: rename that file"))
+        };
+        let path = checked(&decoded_name(file.name_raw()).ok_or_else(unknown_encoding)?)?;
         if is_litter(&path) {
             continue;
         }
         if file.is_symlink() || files.contains_key(&path) {
             return Err(INVALID.because(format!("{path} is a link, or is in the archive twice")));
         }
+        let is_executable = file.unix_mode().is_some_and(|mode| mode & 0o100 != 0);
         // The sizes that an archive states may be false.
         let mut content = Vec::new();
         file.take(room as u64 + 1).read_to_end(&mut content).map_err(unreadable)?;
         room = room.checked_sub(content.len()).filter(|_| files.len() < FILES_MAX).ok_or_else(too_large)?;
-        files.insert(path, content);
+        files.insert(path, Unpacked { bytes: content, is_executable });
     }
     Ok(files)
 }
 
 pub(super) fn pack(files: &Files) -> ZipResult<Vec<u8>> {
     let mut writer = ZipWriter::new(Cursor::new(Vec::new()));
-    for (path, content) in files {
-        writer.start_file(path, SimpleFileOptions::default())?;
-        writer.write_all(content)?;
+    for (path, file) in files {
+        let mode = if file.is_executable { EXECUTABLE_MODE } else { PLAIN_MODE };
+        writer.start_file(path, SimpleFileOptions::default().unix_permissions(mode))?;
+        writer.write_all(&file.bytes)?;
     }
     Ok(writer.finish()?.into_inner())
 }
@@ -86,7 +110,7 @@ mod tests {
     use super::*;
 
     fn unpacked(files: impl IntoIterator<Item = (String, Vec<u8>)>) -> Result<Files> {
-        unpack(&pack(&files.into_iter().collect()).unwrap())
+        unpack(&pack(&files.into_iter().map(|(path, bytes)| (path, bytes.into())).collect()).unwrap())
     }
 
     #[test]

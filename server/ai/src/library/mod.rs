@@ -7,29 +7,39 @@
 //! | offline | it was withdrawn | no |
 //!
 //! # Layout
-//! - `model`: the documents; here: reads; `write`: stores drafts and deletes entries; `edit`: all other changes
-//! - `archive`: zip files; `package`: skills and agent specifications in them
+//! - `model`: the documents; `access`: owners and scopes; `versions`: their order, and the one that a client gets
+//! - here: reads entries; `contents`: reads versions
+//! - `write`: stores changes; `draft`: new versions; `edit`: all other changes
+//! - `prompt`: templates and variables; `archive`: zip files; `package`: skills and agent specifications in them
 //! - `shown`: the official JSON of all three
 
+mod access;
 mod archive;
+mod contents;
+mod draft;
 mod edit;
 mod model;
 mod package;
+mod prompt;
 mod shown;
+mod versions;
 mod write;
 
 use tandem_auth::resource::Action;
 use tandem_config::releases::md5;
 use tandem_database::page::Page;
 
+pub(crate) use self::contents::LargeContents;
+pub use self::draft::{Draft, Intent};
 pub use self::edit::Edit;
-pub use self::model::*;
-pub use self::write::{Draft, Intent};
-use crate::error::{AiError, INVALID, MISSING, NOT_FOUND, Result};
+pub use self::model::{Content, Entry, File, Kind, LATEST, Status, Version};
+pub use self::package::Package;
+pub use self::prompt::{PromptFields, Variable};
+pub use self::shown::ShownContent;
+pub use self::versions::Choice;
+pub use self::write::Upload;
+use crate::error::{AiError, NOT_FOUND, Result};
 use crate::{Listing, Registries};
-
-/// Maximum characters of a name.
-const NAME_CHARS_MAX: usize = 128;
 
 impl Kind {
     /// The data id of an entry. It has the name itself where every database tells such names apart.
@@ -50,34 +60,7 @@ impl Kind {
     }
 }
 
-/// What a client asks for. A label counts before a version, and without either it is the label `latest`.
-#[derive(Debug, Clone, Copy, Default)]
-#[allow(missing_docs, reason = "the official parameters")]
-pub struct Choice<'a> {
-    pub version: &'a str,
-    pub label: &'a str,
-}
-
 impl Registries<'_> {
-    /// Validates the name of an entry, and checks the permission for it. Clients make a folder of the name.
-    fn permit_entry(self, kind: Kind, name: &str, action: Action) -> Result<()> {
-        if name.is_empty() {
-            return Err(MISSING.because(format!("the {} has no name", kind.word())));
-        }
-        let has_sign = name.contains(|it: char| it.is_control() || matches!(it, '/' | '\\' | '*' | ':'));
-        if has_sign || name.starts_with('.') || name.trim() != name || name.chars().count() > NAME_CHARS_MAX {
-            return Err(INVALID.because(format!(
-                "a name has at most {NAME_CHARS_MAX} characters, no / \\ * or colon, no dot at its start, and no blank at its ends"
-            )));
-        }
-        self.permit(name, action)
-    }
-
-    /// Whether the scope of an entry admits the user.
-    fn sees(self, entry: &Entry) -> bool {
-        !entry.is_private || self.user.is_none_or(|user| user.is_admin() || user.name == entry.owner)
-    }
-
     /// A page of the entries of a kind that the user may read and that are wanted, in the order of their names.
     ///
     /// # Errors
@@ -113,20 +96,5 @@ impl Registries<'_> {
         self.permit_entry(kind, name, Action::Read)?;
         let entry = self.read::<Entry>(&kind.entry_id(name)).await?;
         entry.filter(|it| it.name == name && self.sees(it)).ok_or_else(|| kind.unknown(name))
-    }
-
-    /// The content of any version of an entry that [`Self::entry`] has returned.
-    ///
-    /// # Errors
-    /// If the version is unknown.
-    pub async fn entry_content(self, entry: &Entry, version: &str) -> Result<Content> {
-        let Version { version, md5, .. } = entry.version(version)?;
-        let data_id = entry.kind.content_id(&entry.name, version);
-        // This node may have heard of the entry first, and still have the content of an earlier draft.
-        let content = match self.read::<Content>(&data_id).await? {
-            Some(content) if content.md5(version) == *md5 => Some(content),
-            _ => self.read_latest(&data_id).await?,
-        };
-        content.ok_or_else(|| entry.unknown_version(version))
     }
 }

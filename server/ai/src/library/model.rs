@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use tandem_config::permitted::LIBRARY_GROUPS;
 use tandem_config::releases::md5;
 
-use super::Choice;
 use crate::documents::Document;
 use crate::error::{AiError, NOT_FOUND, Result};
-use crate::json::{self, Object};
 
 /// The label of the version that clients get by default.
 pub const LATEST: &str = "latest";
@@ -45,29 +45,41 @@ pub struct Entry {
     pub kind: Kind,
     /// Its name, by which permissions go.
     pub name: String,
+    /// The user who has created it. Empty without authentication.
+    pub owner: String,
+    /// Its versions, the oldest first. They precede the fields that change, so that a new version changes only the end of the JSON.
+    pub versions: Vec<Version>,
     /// The description that was written last.
     pub description: String,
     /// Its `bizTags` as they were sent: a JSON array, or words with commas between them.
     pub tags: String,
-    /// The user who has created it. Empty without authentication.
-    pub owner: String,
-    /// Whether only its owner and administrators see it.
+    /// Whether only its owner, administrators and users with a grant see it.
     pub is_private: bool,
     /// Whether clients get its online versions.
     pub is_enabled: bool,
     /// The version that each label stands for.
     pub labels: BTreeMap<String, String>,
-    /// Its versions, the oldest first.
-    pub versions: Vec<Version>,
     /// The time of the last change, ms since the epoch.
     pub updated_ms: i64,
 }
 
 impl Document for Entry {
-    const GROUP: &'static str = "ai-library";
+    const GROUP: &'static str = LIBRARY_GROUPS[0];
+    const GROWS: bool = true;
 
     fn tags(_: &str) -> String {
         TAG.to_owned()
+    }
+
+    fn from_json(json: &[u8]) -> serde_json::Result<Self> {
+        let mut entry: Entry = serde_json::from_slice(json)?;
+        // Version 0.3.0 stored entries whose latest version is offline.
+        entry.replace_withdrawn_latest();
+        Ok(entry)
+    }
+
+    fn to_json(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
     }
 }
 
@@ -87,25 +99,6 @@ impl Entry {
     /// Its draft.
     pub fn draft(&self) -> Option<&Version> {
         self.versions.iter().find(|it| it.status == Status::Draft)
-    }
-
-    /// The version that a client gets.
-    ///
-    /// # Errors
-    /// If the entry is disabled, the label is unknown, or the version is not online.
-    pub fn served(&self, Choice { version, label }: Choice<'_>) -> Result<&Version> {
-        let missing = |what: String| NOT_FOUND.because(format!("the {} {} {what}", self.kind.word(), self.name));
-        if !self.is_enabled {
-            return Err(missing("is offline".to_owned()));
-        }
-        let label = if label.is_empty() && version.is_empty() { LATEST } else { label };
-        let version = match self.labels.get(label) {
-            Some(labelled) => labelled,
-            None if version.is_empty() => return Err(missing(format!("has no version with the label {label}"))),
-            None => version,
-        };
-        let found = Some(self.version(version)?).filter(|it| it.status == Status::Online);
-        found.ok_or_else(|| missing(format!("is not online in the version {version}")))
     }
 
     /// Its tags, one by one.
@@ -153,24 +146,32 @@ pub struct Content {
     pub text: String,
     /// The description in that file. The one of the entry may be that of a later version.
     pub description: String,
-    /// The variables of a prompt: `name`, `defaultValue` and `description`.
-    pub variables: Option<Vec<Object>>,
+    /// The variables of a prompt: an array of objects with `name`, `defaultValue` and `description`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub variables: Option<Box<RawValue>>,
     /// The further files of the other kinds, in the order of their paths.
     pub files: Vec<File>,
 }
 
 impl Document for Content {
-    const GROUP: &'static str = "ai-library-version";
+    const GROUP: &'static str = LIBRARY_GROUPS[1];
 
     fn tags(_: &str) -> String {
         TAG.to_owned()
     }
+
+    fn from_json(json: &[u8]) -> serde_json::Result<Self> {
+        serde_json::from_slice(json)
+    }
+
+    fn to_json(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
 }
 
-impl Content {
-    pub(super) fn md5(&self, version: &str) -> String {
-        md5(json::without_nulls(&(version, self)).to_string().as_bytes())
-    }
+/// The [`Version::md5`] of a stored content: the MD5 of a JSON array with the number and the content.
+pub(super) fn content_md5(version: &str, json: &[u8]) -> String {
+    md5(&[b"[\"", version.as_bytes(), b"\",", json, b"]"].concat())
 }
 
 /// A file of a skill or an agent specification.
@@ -181,6 +182,30 @@ pub struct File {
     pub path: String,
     /// Its text, or its bytes in Base64.
     pub content: String,
-    /// Whether it is no text.
+    /// Whether its content is in Base64.
     pub is_base64: bool,
+    /// Whether it is a program or a script by its Unix mode.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_executable: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_documents_of_version_0_3_0_keep_their_meaning() {
+        let content = r#"{"text":"Hi","description":"","variables":[{"name":"a"}],"files":[{"path":"b","content":"","isBase64":false}]}"#;
+        assert_eq!(Content::from_json(content.as_bytes()).unwrap().to_json(), content);
+        assert_eq!(content_md5("1.0.0", content.as_bytes()), md5(format!(r#"["1.0.0",{content}]"#).as_bytes()));
+
+        let version = |number, status| serde_json::json!({"version": number, "status": status, "author": "", "message": "", "md5": "", "createdMs": 0, "updatedMs": 0});
+        let stored = serde_json::json!({
+            "kind": "prompt", "name": "a", "description": "", "tags": "", "owner": "", "isPrivate": false, "isEnabled": true,
+            "labels": {"latest": "0.0.2"}, "versions": [version("0.0.1", "online"), version("0.0.2", "offline")], "updatedMs": 0,
+        });
+        let entry = Entry::from_json(stored.to_string().as_bytes()).unwrap();
+        assert!(!entry.is_private);
+        assert_eq!(entry.labels[LATEST], "0.0.1");
+    }
 }

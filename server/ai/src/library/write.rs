@@ -1,65 +1,42 @@
 //! Stores drafts and edits, each as one [`Change`].
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tandem_auth::resource::Action;
+use tandem_common::tasks::{self, apart_if_large};
 use tandem_config::store::write::Source;
 
-use super::Edit;
-use super::model::{Content, Entry, Kind, Status, Version};
+use super::model::{Content, Entry, Kind, Status, Version, content_md5};
+use super::{Draft, Edit, Intent, Package, PromptFields};
+use crate::Registries;
 use crate::change::Change;
-use crate::error::{CONFLICT, INVALID, MISSING, NOT_FOUND, Result};
-use crate::{Registries, check_room};
+use crate::documents::Document as _;
+use crate::error::{CONFLICT, INVALID, Result};
 
-/// Maximum bytes of a description, of the tags and of a message.
-pub(super) const TEXT_BYTES_MAX: usize = 4096;
-/// Maximum bytes of a version and of a label.
-const WORD_BYTES_MAX: usize = 64;
-
-/// A version as its author sends it. An empty text keeps what the entry has.
-#[derive(Debug, Clone, Default)]
-pub struct Draft {
-    /// The name of its entry.
-    pub name: String,
-    /// Its number. Empty for the one after the highest.
-    pub version: String,
-    /// The description of its entry.
-    pub description: String,
-    /// The tags of its entry.
-    pub tags: String,
+/// The upload of a skill or an agent specification. An empty text is absent.
+#[derive(Debug, Clone, Copy)]
+pub struct Upload<'a> {
+    /// The archive.
+    pub zip: &'a [u8],
+    /// The name that the archive must have.
+    pub name: &'a str,
+    /// The number that the version must get.
+    pub version: &'a str,
     /// What its author says about it.
-    pub message: String,
-    /// What it consists of.
-    pub content: Content,
+    pub message: &'a str,
+    /// What it expects of its entry.
+    pub intent: Intent,
+    /// Whether the first version of an entry is online at once.
+    pub publishes_if_new: bool,
 }
 
-/// What a write of a version expects of its entry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Intent {
-    /// No draft, and no version with this number.
-    Create,
-    /// The same, and the version is online and the latest at once.
-    Publish,
-    /// A draft, which is replaced.
-    Update,
-    /// No draft, unless it overwrites that. If the number is in use, the version gets the next one.
-    Upload {
-        /// Whether a draft is replaced.
-        overwrites: bool,
-    },
-}
-
-pub(super) fn check_word(what: &str, word: &str) -> Result<()> {
-    let is_legal = |it: u8| it.is_ascii_alphanumeric() || b"-_.".contains(&it);
-    match (1..=WORD_BYTES_MAX).contains(&word.len()) && word.bytes().all(is_legal) {
-        true => Ok(()),
-        false => Err(INVALID.because(format!("a {what} has 1 to {WORD_BYTES_MAX} letters, digits, `.`, `-` and `_`"))),
-    }
-}
-
-fn numbers(version: &str) -> Option<[u32; 3]> {
-    let release = version.split('-').next()?;
-    release.split('.').map(|part| part.parse().ok()).collect::<Option<Vec<_>>>()?.try_into().ok()
+/// What a request does to an entry.
+#[derive(Clone, Copy)]
+enum Write<'a> {
+    Edit(&'a Edit<'a>),
+    Prompt(Intent, &'a Draft, PromptFields<'a>),
+    Package(&'a Package, Upload<'a>),
 }
 
 impl Entry {
@@ -67,82 +44,97 @@ impl Entry {
         Entry {
             kind,
             name: name.to_owned(),
+            owner: source.user.clone().unwrap_or_default(),
+            versions: Vec::new(),
             description: String::new(),
             tags: String::new(),
-            owner: source.user.clone().unwrap_or_default(),
-            is_private: false,
+            is_private: true,
             is_enabled: true,
             labels: BTreeMap::new(),
-            versions: Vec::new(),
             updated_ms: source.now_ms,
         }
     }
 
-    /// The number that a write gives its version.
-    fn number_for(&self, intent: Intent, wanted: &str) -> Result<String> {
-        match (intent, self.draft()) {
-            (Intent::Update | Intent::Upload { overwrites: true }, Some(draft)) => return Ok(draft.version.clone()),
-            (Intent::Update, None) => return Err(NOT_FOUND.because(format!("{} has no draft", self.name))),
-            (_, Some(Version { version, .. })) => {
-                let why = format!("{} has the draft {version}: submit, overwrite or delete it", self.name);
-                return Err(CONFLICT.because(why));
-            }
-            (_, None) => check_room(self.versions.len())?,
-        }
-        // MySQL does not tell data ids apart by their case.
-        let is_taken = self.versions.iter().any(|it| it.version.eq_ignore_ascii_case(wanted));
-        if is_taken && !matches!(intent, Intent::Upload { .. }) {
-            return Err(CONFLICT.because(format!("{} has the version {wanted} already", self.name)));
-        }
-        if !is_taken && !wanted.is_empty() {
-            return check_word("version", wanted).map(|()| wanted.to_owned());
-        }
-        let [major, minor, patch] =
-            self.versions.iter().filter_map(|it| numbers(&it.version)).max().unwrap_or_default();
-        let patch =
-            patch.checked_add(1).ok_or_else(|| INVALID.because("no number follows the highest: name the version"))?;
-        Ok(format!("{major}.{minor}.{patch}"))
-    }
-
-    /// Lists a version as the draft.
-    fn set_draft(&mut self, version: &str, draft: &Draft, source: &Source) {
-        self.versions.retain(|it| it.status != Status::Draft);
-        self.versions.push(Version {
-            version: version.to_owned(),
+    /// Adds a version with this stored content. Returns its number.
+    fn add_version(&mut self, intent: Intent, draft: &Draft, json: &str, source: &Source) -> Result<String> {
+        let number = self.number_for(intent, draft)?;
+        let version = Version {
+            version: number.clone(),
             status: Status::Draft,
             author: source.user.clone().unwrap_or_default(),
             message: draft.message.clone(),
-            md5: draft.content.md5(version),
+            md5: apart_if_large(json.len(), || content_md5(&number, json.as_bytes())),
             created_ms: source.now_ms,
             updated_ms: source.now_ms,
-        });
-        for (field, given) in [(&mut self.description, &draft.description), (&mut self.tags, &draft.tags)] {
-            if !given.is_empty() {
-                field.clone_from(given);
-            }
+        };
+        self.set_draft(version, draft);
+        if intent == Intent::Publish {
+            self.publish(&number, true, source.now_ms);
         }
+        Ok(number)
     }
 }
 
+/// The content on which the write of a prompt is based.
+async fn base_content(
+    entry: &Entry,
+    intent: Intent,
+    fields: PromptFields<'_>,
+    change: &mut Change<'_>,
+) -> Result<Content> {
+    let base = match (fields.based_on, entry.draft()) {
+        (Some(number), _) => entry.version(number)?,
+        (None, Some(draft)) if intent == Intent::Update => draft,
+        (None, _) => return Ok(Content::default()),
+    };
+    let content = change.read(&entry.kind.content_id(&entry.name, &base.version)).await?;
+    content.ok_or_else(|| entry.unknown_version(&base.version))
+}
+
 impl Registries<'_> {
-    /// Changes an entry. `plan` gets one without versions if there is none, and returns the version that it concerns. That version
-    /// gets `content`. The contents of versions that are no longer listed are deleted.
-    async fn change_entry(
+    /// Applies a write to an entry, and adds a new content to the change. Returns the version that the write concerns.
+    async fn plan_write(
         self,
-        (kind, name): (Kind, &str),
-        content: Option<&Content>,
+        write: Write<'_>,
+        entry: &mut Entry,
+        change: &mut Change<'_>,
         source: &Source,
-        plan: impl Fn(&mut Entry) -> Result<String>,
     ) -> Result<String> {
+        let is_new = entry.versions.is_empty();
+        if !is_new {
+            self.check_ownership(entry)?;
+        }
+        let (intent, draft, json) = match write {
+            Write::Edit(_) if is_new => return Err(entry.kind.unknown(&entry.name)),
+            Write::Edit(edit) => return entry.apply(edit, source.now_ms),
+            Write::Prompt(intent, draft, fields) => {
+                let content = fields.applied_to(base_content(entry, intent, fields, change).await?)?;
+                (intent, draft, Arc::from(content.to_json()))
+            }
+            Write::Package(package, upload) => {
+                let publishes = is_new && upload.publishes_if_new && upload.intent != Intent::Replace;
+                let intent = if publishes { Intent::Publish } else { upload.intent };
+                (intent, &package.draft, Arc::clone(&package.json))
+            }
+        };
+        let number = entry.add_version(intent, draft, &json, source)?;
+        change.put_json::<Content>(&entry.kind.content_id(&entry.name, &number), &entry.name, json).await?;
+        Ok(number)
+    }
+
+    /// Changes an entry, which begins and ends with its versions. Returns the version that the write concerns.
+    async fn change_entry(self, kind: Kind, name: &str, write: Write<'_>, source: &Source) -> Result<String> {
         self.permit_entry(kind, name, Action::Write)?;
-        let (id, mut change) = (kind.entry_id(name), Change::new(self, source));
+        let id = kind.entry_id(name);
+        let mut change = Change::new(self, source);
         loop {
             let former = change.read::<Entry>(&id).await?.unwrap_or_else(|| Entry::new(kind, name, source));
+            if former.name != name {
+                return Err(CONFLICT.because(format!("the name {name} has the same hash as that of another entry")));
+            }
             let mut entry = Entry { updated_ms: source.now_ms, ..former.clone() };
-            let planned = match former.name == name && self.sees(&former) {
-                true => plan(&mut entry).and_then(|version| entry.check_texts().map(|()| version)),
-                false => Err(CONFLICT.because(format!("the name {name} belongs to a private or other entry"))),
-            };
+            let planned = self.plan_write(write, &mut entry, &mut change, source).await;
+            let planned = planned.and_then(|version| entry.check_texts().map(|()| version));
             // This node may not have heard of the change before.
             if planned.is_err() && !change.confirm().await? {
                 continue;
@@ -150,9 +142,6 @@ impl Registries<'_> {
             let version = planned?;
             for gone in former.versions.iter().filter(|it| entry.version(&it.version).is_err()) {
                 change.remove::<Content>(&kind.content_id(name, &gone.version)).await?;
-            }
-            if let Some(content) = content {
-                change.put(&kind.content_id(name, &version), name, content).await?;
             }
             match entry.versions.is_empty() {
                 true => change.remove::<Entry>(&id).await?,
@@ -164,20 +153,35 @@ impl Registries<'_> {
         }
     }
 
-    /// Writes a version, and creates its entry if there is none. Returns its number.
+    /// Writes a version of a prompt, and creates its entry if there is none. Returns its number.
     ///
     /// # Errors
-    /// If the entry is not as the intent expects, the draft is invalid, and without the permission.
-    pub async fn store_draft(self, kind: Kind, intent: Intent, draft: &Draft, source: &Source) -> Result<String> {
-        if draft.content.text.trim().is_empty() {
-            return Err(MISSING.because(format!("the {} has no text", kind.word())));
+    /// If the entry is not as the intent expects, the prompt is invalid, and without the permission.
+    pub async fn store_prompt(
+        self,
+        intent: Intent,
+        draft: &Draft,
+        fields: PromptFields<'_>,
+        source: &Source,
+    ) -> Result<String> {
+        self.change_entry(Kind::Prompt, &draft.name, Write::Prompt(intent, draft, fields), source).await
+    }
+
+    /// The same for the archive of a skill or an agent specification. Returns the name of its entry.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn upload(self, kind: Kind, upload: Upload<'_>, source: &Source) -> Result<String> {
+        self.permit_some_write()?;
+        let _turn = self.large_contents.upload_turn.lock().await;
+        let mut package = tasks::wait(|| Package::unpack(kind, upload.zip))?;
+        if !upload.name.is_empty() && upload.name != package.draft.name {
+            return Err(INVALID.because(format!("the archive has another {} than the request names", kind.word())));
         }
-        let plan = |entry: &mut Entry| {
-            let version = entry.number_for(intent, &draft.version)?;
-            entry.set_draft(&version, draft, source);
-            if intent == Intent::Publish { entry.publish(&version, true, source.now_ms) } else { Ok(version) }
-        };
-        self.change_entry((kind, &draft.name), Some(&draft.content), source, plan).await
+        upload.version.clone_into(&mut package.draft.version);
+        upload.message.clone_into(&mut package.draft.message);
+        self.change_entry(kind, &package.draft.name, Write::Package(&package, upload), source).await?;
+        Ok(package.draft.name)
     }
 
     /// Changes or deletes an entry. Returns the version that was brought online, or an empty text.
@@ -185,10 +189,6 @@ impl Registries<'_> {
     /// # Errors
     /// If the entry or a version is unknown, the change is invalid, and without the permission.
     pub async fn edit_entry(self, kind: Kind, name: &str, edit: &Edit<'_>, source: &Source) -> Result<String> {
-        let plan = |entry: &mut Entry| match entry.versions.is_empty() {
-            true => Err(kind.unknown(name)),
-            false => entry.apply(edit, source.now_ms),
-        };
-        self.change_entry((kind, name), None, source, plan).await
+        self.change_entry(kind, name, Write::Edit(edit), source).await
     }
 }

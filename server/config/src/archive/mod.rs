@@ -29,6 +29,7 @@ use zip::result::ZipResult;
 use zip::write::FullFileOptions;
 
 pub use self::meta::Layout;
+pub use self::names::decoded_name;
 pub use self::unpack::Unpacker;
 use super::store::search::Exported;
 use super::store::write::Formal;

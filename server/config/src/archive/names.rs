@@ -1,18 +1,26 @@
 //! The names of entries, as the tools of Windows, macOS and Unix write them.
 
+use std::borrow::Cow;
+
 use encoding_rs::GBK;
 
 /// Files that file managers put into folders.
 const OF_SYSTEMS: [&str; 3] = [".DS_Store", "Thumbs.db", "desktop.ini"];
 
-/// A name with `/` between its parts, and without empty parts. `None` if its encoding is unknown.
-pub(super) fn normal(raw: &[u8]) -> Option<String> {
+/// The name of an entry of a zip file as text. `None` if it is neither UTF-8 nor GBK.
+pub fn decoded_name(raw: &[u8]) -> Option<Cow<'_, str>> {
     // Unix tools write UTF-8 without saying so. Chinese Windows writes GBK, whose common characters have two high bytes.
     let is_gbk = || raw.split(u8::is_ascii).all(|high| high.len() % 2 == 0 && high.iter().all(|byte| *byte >= 0xa1));
-    let name = match std::str::from_utf8(raw) {
-        Ok(name) => name.into(),
-        Err(_) => GBK.decode_without_bom_handling_and_without_replacement(raw).filter(|_| is_gbk())?,
-    };
+    match std::str::from_utf8(raw) {
+        Ok(name) => Some(name.into()),
+        Err(_) if is_gbk() => GBK.decode_without_bom_handling_and_without_replacement(raw),
+        Err(_) => None,
+    }
+}
+
+/// A name with `/` between its parts, and without empty parts. `None` if its encoding is unknown.
+pub(super) fn normal(raw: &[u8]) -> Option<String> {
+    let name = decoded_name(raw)?;
     let parts: Vec<_> = name.split(['/', '\\']).filter(|part| !matches!(*part, "" | ".")).collect();
     Some(parts.join("/"))
 }

@@ -2,6 +2,7 @@
 //!
 //! # Layout
 //! - [`mod@write`]: publishing, with history; `remove`: removing; [`together`]: both for several configurations at once
+//! - `growing`: changes of a content that grows with each of them
 //! - `special`: the same for beta and tag releases
 //! - `room`: the limits on those releases
 //! - `place`: the rows of a configuration in the layout of this database; `twin`: the second one in the default namespace
@@ -14,6 +15,7 @@
 mod attributes;
 pub mod capacity;
 mod dating;
+mod growing;
 pub mod history;
 pub(crate) mod names;
 mod place;

@@ -17,8 +17,15 @@ pub(super) const INDEXES_KEPT: usize = 32;
 /// The id and the name of a configuration.
 pub(crate) type Named = (i64, ConfigKey);
 
-/// By namespace, and by whether the order is that of names.
-pub(super) type Indexes = Memo<(String, bool), Arc<NameIndex<Named>>>;
+pub(super) type Indexes = Memo<Selection, Arc<NameIndex<Named>>>;
+
+/// The configurations in an index, and their order.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Selection {
+    tenant: String,
+    hides_library: bool,
+    is_by_name: bool,
+}
 
 impl Store {
     /// All that a search finds. `None` if only the database can tell.
@@ -28,11 +35,12 @@ impl Store {
         is_by_name: bool,
     ) -> Result<Option<Arc<[Named]>>, DatabaseError> {
         let Some((revision, patterns)) = self.database.names_revision().zip(search.patterns()) else { return Ok(None) };
-        let key = (search.tenant.to_owned(), is_by_name);
+        let Search { tenant, hides_library, .. } = search;
+        let key = Selection { tenant: tenant.to_owned(), hides_library, is_by_name };
         if let Some(index) = self.indexes.get(revision, &key) {
             return Ok(Some(index.find(&patterns)));
         }
-        let all = self.query_keys(Search { tenant: search.tenant, ..Search::default() }, is_by_name).await?;
+        let all = self.query_keys(Search { tenant, hides_library, ..Search::default() }, is_by_name).await?;
         let index = NameIndex::new(all.into_iter().map(|(id, key)| {
             let [data_id, group, _] = key.parts();
             ((id, key), data_id, group)

@@ -14,6 +14,7 @@ use super::write::{Formal, placeholders};
 use super::{KEY, Store, of_key};
 use crate::archive;
 use crate::key::ConfigKey;
+use crate::permitted::{LIBRARY_GROUPS, is_library_group};
 
 /// Maximum number of ids that a request may name.
 const IDS_MAX: usize = 10_000;
@@ -68,6 +69,8 @@ pub struct Search<'a> {
     pub content: &'a str,
     /// Comma-separated types, of which the configuration must have one.
     pub types: &'a str,
+    /// Whether it leaves out the [`LIBRARY_GROUPS`].
+    pub hides_library: bool,
 }
 
 /// All that is known of a configuration besides its content.
@@ -302,6 +305,10 @@ impl Store {
         ));
         let rows = self.database.query(of_key(statement, key)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
+        // A collation that ignores accents must not open a closed group under another name.
+        if is_library_group(&row.text("group_id")?) && !is_library_group(key.escaped_group()) {
+            return Ok(None);
+        }
         let tags = self.database.look_up(sql(text_of_tags).bind(row.integer("id")?)).await?;
         let tags = tags.iter().map(|row| text(row, "tag_name")).collect::<Result<Vec<_>, _>>()?;
         // Official nodes give the time of the last change for both.
@@ -477,6 +484,10 @@ impl Search<'_> {
                 condition += &format!(" AND a.{column} {operator} ?");
                 values.push(if self.is_blur { text.replace('*', "%") } else { text.to_owned() });
             }
+        }
+        if self.hides_library {
+            condition += &format!(" AND LOWER(a.group_id) NOT IN ({})", placeholders(LIBRARY_GROUPS.len()));
+            values.extend(LIBRARY_GROUPS.map(str::to_owned));
         }
         if !self.app_name.trim().is_empty() {
             condition += " AND a.app_name = ?";

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use tandem_database::{DatabaseError, Statement, sql};
 
 use super::write::{Formal, Source, WRITTEN, lock};
@@ -23,13 +24,16 @@ pub struct Edit {
     pub next: Option<Formal>,
     /// A tag that no other configuration of its group and namespace may have.
     pub unique_tag: Option<String>,
+    /// Its present content, if it is a list that grows with every change. The edit then stores no whole copy of it for long
+    /// (`growing`).
+    pub grows_from: Option<Bytes>,
 }
 
 impl Store {
     /// Makes all edits, or none if a condition does not hold. Returns which.
     pub(crate) async fn write_together(&self, edits: &[Edit], source: &Source) -> Result<bool, DatabaseError> {
         let (mut transaction, mut keys) = (Vec::new(), Vec::new());
-        for Edit { key, present_md5, next, unique_tag } in edits {
+        for Edit { key, present_md5, next, unique_tag, grows_from } in edits {
             let place = self.place(key).await?.own()?;
             let stored = &place.stored;
             transaction.extend(unique_tag.iter().flat_map(|tag| self.claim(stored, tag)));
@@ -40,7 +44,10 @@ impl Store {
             }
             transaction.extend(match (present_md5, next) {
                 (None, Some(next)) => self.creation(&place, next, source)?,
-                (Some(_), Some(next)) => self.change_at(&place, next, None, source).await?,
+                (Some(_), Some(next)) => match grows_from {
+                    Some(present) => self.change_of_growing(&place, present, next, source).await?,
+                    None => self.change_at(&place, next, None, source).await?,
+                },
                 (Some(_), None) => self.removal(&place, source).await?.0,
                 (None, None) => Vec::new(),
             });

@@ -25,7 +25,13 @@ const VERSION_CHARS_MAX: usize = 64;
 
 pub(super) fn registries<'a>(visit: &'a Visit<'_>) -> Result<Registries<'a>, Failure> {
     let (host, namespace) = (visit.host, visit.need_namespace()?);
-    Ok(Registries::new(host.configs()?, host.naming_service(), host.ai_names()?, visit.checked_user(), namespace)?)
+    Ok(Registries::new(
+        host.configs()?,
+        host.naming_service(),
+        host.ai_state()?,
+        visit.checked_user().into(),
+        namespace,
+    )?)
 }
 
 pub(super) fn listing<'a>(visit: &Visit<'a>) -> Result<Listing<'a>, Failure> {

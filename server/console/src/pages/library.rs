@@ -2,7 +2,7 @@
 
 use minijinja::value::Serde;
 use minijinja::{Value, context};
-use tandem_ai::library::{Entry, File, Kind, LATEST};
+use tandem_ai::library::{Content, Entry, File, Kind, LATEST};
 
 use super::ai::{self, registries, shown};
 use super::{Outcome, Reply};
@@ -38,14 +38,16 @@ pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
     let entry = registries.entry(kind(visit), visit.raw("entry")).await?;
     let usual = entry.labels.get(LATEST).or(entry.versions.last().map(|last| &last.version));
     let number = visit.given("version").or(usual.map(String::as_str)).unwrap_or_default();
-    let (version, content) = (entry.version(number)?, registries.entry_content(&entry, number).await?);
+    let version = entry.version(number)?;
     let labels = entry.labels.iter().filter(|(_, labelled)| *labelled == number).map(|(label, _)| label.as_str());
     let file = |it: &File| context! { path => &it.path, text => (!it.is_base64).then(|| shortened(&it.content, FILE_CHARS_MAX)) };
-    let page = context! {
-        entry => summary(&entry), shelf => entry.kind.word(), version => Serde(version), labels => labels.collect::<Value>(),
-        versions => entry.versions.iter().map(|it| it.version.as_str()).collect::<Value>(),
-        text => shortened(&content.text, TEXT_CHARS_MAX), description => shown(&content.description),
-        variables => shown(&content.variables.unwrap_or_default()), files => content.files.iter().map(file).collect::<Value>(),
+    let page = |content: Content| {
+        context! {
+            entry => summary(&entry), shelf => entry.kind.word(), version => Serde(version), labels => labels.collect::<Value>(),
+            versions => entry.versions.iter().map(|it| it.version.as_str()).collect::<Value>(),
+            text => shortened(&content.text, TEXT_CHARS_MAX), description => shown(&content.description),
+            variables => shown(&content.variable_list()), files => content.files.iter().map(file).collect::<Value>(),
+        }
     };
-    Ok(Reply::Page("library-entry", page))
+    Ok(Reply::Page("library-entry", registries.with_content(&entry, version, page).await?))
 }

@@ -33,6 +33,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tandem_common::tasks::apart_if_large;
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{InstanceKey, ServiceId};
 use tandem_naming::registry::Registry;
@@ -190,12 +191,6 @@ impl Writer {
     fn is_leader(&self, status: &Status) -> bool {
         matches!(status.role, Role::Leader)
     }
-}
-
-/// Does work on this many bytes. Other tasks, such as heartbeats, go on meanwhile.
-fn apart_if_large<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
-    const LARGE_BYTES: usize = 256 * 1024;
-    if bytes > LARGE_BYTES { tandem_common::tasks::wait(work) } else { work() }
 }
 
 /// The official message, with a legal status. Official nodes answer 40301 (compat/spec/jraft.md §8).

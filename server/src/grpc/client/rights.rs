@@ -7,6 +7,7 @@
 use tandem_auth::User;
 use tandem_auth::resource::Action;
 use tandem_common::telemetry::audit;
+use tandem_config::permitted::Requester;
 use tandem_naming_service::permitted::resource_of;
 
 use super::Client;
@@ -62,7 +63,12 @@ impl Client {
         let Rights { user: former, unchecked, .. } = &state.rights;
         let user = former.as_ref().map_or_else(|| auth.holder_of(unchecked.as_ref()?), |former| auth.renewed(former));
         let (name, is_open) = (former.as_ref().or(user.as_ref()).map(|it| it.name.clone()), !self.node.needs_login());
-        let may_read = |resource: &str| is_open || user.as_ref().is_some_and(|user| user.may(resource, Action::Read));
+        let requester = match (is_open, self.node.needs_operator_login()) {
+            (true, false) => Some(Requester::Trusted),
+            (true, true) => Some(Requester::OpenClient(None)),
+            (false, _) => user.as_ref().map(Requester::User),
+        };
+        let may_read = |resource: &str| requester.is_some_and(|it| it.may(resource, Action::Read));
         if state.rights.lost.iter().any(|resource| may_read(resource)) {
             self.reset(None);
         }

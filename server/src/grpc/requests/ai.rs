@@ -4,9 +4,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tandem_ai::error::{AiError, NO_SERVER_VERSION};
-use tandem_ai::library::{Choice, Kind};
+use tandem_ai::library::{Choice, Kind, ShownContent};
 use tandem_ai::{Registries, agent, json, mcp};
 use tandem_auth::User;
+use tandem_config::permitted::Requester;
 use tandem_naming::model::{Instance, ServiceId};
 
 use super::config::{configs, source};
@@ -72,7 +73,7 @@ enum Field<'a> {
     McpId(String),
     McpServerDetailInfo(Value),
     AgentCardDetailInfo(Value),
-    PromptInfo(Value),
+    PromptInfo(ShownContent),
     Type(&'a str),
 }
 
@@ -89,10 +90,19 @@ impl Request<'_> {
         Ok((json::parse(self.json).map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))?, user))
     }
 
+    /// The user of a client that has logged in although only operators must.
+    async fn optional_user(&self) -> Option<User> {
+        self.client.node.auth().ok()?.identify(self.credentials()).await.ok()
+    }
+
     fn registries<'a>(&'a self, user: Option<&'a User>, namespace: &'a str) -> Result<Registries<'a>, Refusal> {
+        self.registries_for(self.requester(user), namespace)
+    }
+
+    fn registries_for<'a>(&'a self, requester: Requester<'a>, namespace: &'a str) -> Result<Registries<'a>, Refusal> {
         let node = &self.client.node;
-        let names = node.ai_names().map_err(|why| Refusal::answer(NOT_IMPLEMENTED, why))?;
-        Ok(Registries::new(configs(self.client)?, &node.naming, names, user, namespace)?)
+        let state = node.ai_state().map_err(|why| Refusal::answer(NOT_IMPLEMENTED, why))?;
+        Ok(Registries::new(configs(self.client)?, &node.naming, state, requester, namespace)?)
     }
 
     /// A connection has one set of endpoints in a service, as with instances.
@@ -179,14 +189,22 @@ pub(super) async fn agent_endpoints(request: Request<'_>, is_batch: bool) -> Ans
 
 pub(super) async fn query_prompt(request: Request<'_>) -> Answer {
     let (AboutPrompt { namespace_id, prompt_key, version, label, md5 }, user) = request.about_entry().await?;
-    let registries = request.registries(user.as_ref(), &namespace_id)?;
+    let optional_user;
+    let requester = match request.requester(user.as_ref()) {
+        Requester::OpenClient(_) => {
+            optional_user = request.optional_user().await;
+            Requester::OpenClient(optional_user.as_ref())
+        }
+        requester => requester,
+    };
+    let registries = request.registries_for(requester, &namespace_id)?;
     let entry = registries.entry(Kind::Prompt, required("promptKey", &prompt_key)?).await?;
     let version = entry.served(Choice { version: &version, label: &label })?;
     if version.md5 == md5 {
         return Err(Refusal::answer(NOT_MODIFIED, "prompt data is up to date"));
     }
-    let content = registries.entry_content(&entry, &version.version).await?;
-    Ok(success_with(&Field::PromptInfo(json::without_nulls(&entry.shown_prompt(version, &content)))))
+    let respond = |content| success_with(&Field::PromptInfo(entry.shown_prompt(version, content).without_nulls()));
+    Ok(registries.with_content(&entry, version, respond).await?)
 }
 
 /// Reads these bytes as every kind of request.

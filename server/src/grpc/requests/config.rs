@@ -113,7 +113,10 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
     let preferred_tag = request.headers.get(labels::TAG).map_or("", String::as_str);
     let reader = Reader { address: &request.about.address, tag: java::trim(&fields.tag), preferred_tag };
     let configs = configs(request.client)?;
-    let served = configs.for_user(user.as_ref()).read(&fields.key()?, reader, &request.about.labels).await?;
+    let served = configs
+        .for_requester(request.requester(user.as_ref()))
+        .read(&fields.key()?, reader, &request.about.labels)
+        .await?;
     let Some(Served { file_type, version: Some((kind, release, content)) }) = served else {
         return Err(Refusal::answer(NOT_FOUND, "config data not exist"));
     };
@@ -187,7 +190,10 @@ pub(super) async fn publish(request: Request<'_>) -> Answer {
         },
     };
     publication.check().map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))?;
-    configs(request.client)?.for_user(user.as_ref()).publish(&publication, &source(&request, user.as_ref())).await?;
+    configs(request.client)?
+        .for_requester(request.requester(user.as_ref()))
+        .publish(&publication, &source(&request, user.as_ref()))
+        .await?;
     Ok(success())
 }
 
@@ -199,7 +205,7 @@ pub(super) async fn remove(request: Request<'_>) -> Answer {
     if !java::is_blank(&fields.cas_md5) {
         return Err(Refusal::answer(INVALID_PARAM, validate::NO_CONDITIONAL_DELETION));
     }
-    let (key, configs) = (fields.key()?, configs(request.client)?.for_user(user.as_ref()));
+    let (key, configs) = (fields.key()?, configs(request.client)?.for_requester(request.requester(user.as_ref())));
     match java::trim(&fields.tag) {
         "" => configs.remove(&key, &source(&request, user.as_ref())).await?,
         tag => configs.remove_special(&key, &Special::Tag(tag.to_owned())).await?,
@@ -253,7 +259,7 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
         }
         let tenant = resource::namespace(java::trim(&context.tenant));
         let key = ConfigKey::new(&context.data_id, &context.group, tenant);
-        configs.for_user(user.as_ref()).check(&key, Action::Read)?;
+        configs.for_requester(request.requester(user.as_ref())).check(&key, Action::Read)?;
         let probe = Probe::from([(key, context.md5.as_str().into())]);
         // The wait begins before the sums are compared, so that no change falls between the two.
         let address = request.about.address.clone();

@@ -20,7 +20,7 @@ use tandem_auth::{Credentials, Denied, User};
 use tandem_common::java::jackson::{self, Jackson, Lenient};
 use tandem_common::telemetry::{audit, metrics};
 use tandem_config::error::ConfigError;
-use tandem_config::permitted::AccessError;
+use tandem_config::permitted::{AccessError, Requester};
 use tandem_database::DatabaseError;
 use tandem_naming::error::NamingError;
 use tandem_naming::json::JsonBuffer;
@@ -221,31 +221,44 @@ impl Request<'_> {
         jackson::read_bytes(self.json).map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))
     }
 
+    /// The credentials in the headers.
+    fn credentials(&self) -> Credentials<'_> {
+        let header = |name| self.headers.get(name).map(String::as_str).filter(|text| !text.is_empty());
+        let bearer = header("authorization").and_then(|text| text.strip_prefix("Bearer "));
+        Credentials {
+            token: bearer.or_else(|| header("accessToken")),
+            login: header("username").zip(header("password")),
+            asker: self.client.asker,
+            is_operator: false,
+        }
+    }
+
     /// The user with the token in the headers. `None` if callers need not log in.
     async fn user(&self) -> Result<Option<User>, Refusal> {
         let node = &self.client.node;
-        let header = |name| self.headers.get(name).map(String::as_str).filter(|text| !text.is_empty());
-        let bearer = header("authorization").and_then(|text| text.strip_prefix("Bearer "));
-        let token = bearer.or_else(|| header("accessToken"));
+        let credentials = self.credentials();
         if !node.needs_login() {
-            token
+            credentials
+                .token
                 .filter(|token| token.len() <= TOKEN_BYTES_MAX)
                 .into_iter()
                 .for_each(|token| self.client.showed(token));
             return Ok(None);
         }
-        let credentials = Credentials {
-            token,
-            login: header("username").zip(header("password")),
-            asker: self.client.asker,
-            is_operator: false,
-        };
         if credentials.token.is_none() && credentials.login.is_none() {
             audit::denied("request", "gRPC", "no credentials");
         }
         let user = node.auth()?.identify(credentials).await?;
         self.client.logged_in(&user);
         Ok(Some(user))
+    }
+
+    /// The sender of the request, given the result of [`Request::user`].
+    fn requester<'u>(&self, user: Option<&'u User>) -> Requester<'u> {
+        match user {
+            None if self.client.node.needs_operator_login() => Requester::OpenClient(None),
+            user => user.into(),
+        }
     }
 
     /// Checks the permission for a resource, if callers must log in.

@@ -68,6 +68,7 @@ pub(super) fn search<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a
             is_blur: params.get("search") == Some("blur"),
             content: params.spring_optional("config_detail", ""),
             types: params.spring_optional("types", ""),
+            ..Search::default()
         };
         let (page, size) = (params.spring_required_int("pageNo")?, params.spring_required_int("pageSize")?);
         if page <= 0 || size <= 0 {

@@ -39,8 +39,8 @@ impl From<AiError> for Failure {
 impl<'a> Call<'a> {
     pub(super) fn registries(self) -> Result<Registries<'a>, Failure> {
         let Call { node, request, .. } = self;
-        let names = node.ai_names().map_err(|why| SERVER_ERROR.with_status(501, why))?;
-        Ok(Registries::new(node.configs()?, &node.naming, names, request.user.as_ref(), self.text("namespaceId"))?)
+        let state = node.ai_state().map_err(|why| SERVER_ERROR.with_status(501, why))?;
+        Ok(Registries::new(node.configs()?, &node.naming, state, request.requester(), self.text("namespaceId"))?)
     }
 
     /// The JSON in a parameter. `refusal` is the official text for one that cannot be read.

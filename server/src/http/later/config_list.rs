@@ -47,6 +47,7 @@ fn search(call: Call<'_>, is_blur: bool) -> Result<Search<'_>, Failure> {
         is_blur,
         content: call.text("configDetail"),
         types: call.text("type"),
+        ..Search::default()
     })
 }
 

@@ -59,7 +59,7 @@ pub(super) use self::call::service_names;
 pub(super) use self::config_gray::PATH as GRAY;
 pub(super) use self::config_list::IMPORT;
 pub(super) use self::console::IMPORT as CONSOLE_IMPORT;
-pub(super) use self::library::UPLOADS;
+pub(super) use self::library::LIBRARY_CONTENTS;
 use super::guard::Resource;
 use super::routes::{Family, Route};
 
