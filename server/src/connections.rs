@@ -1,4 +1,4 @@
-//! The connections of gRPC clients, as the endpoints for operators see them.
+//! The connections of gRPC clients, as the endpoints for operators and members see them.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -8,12 +8,19 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use serde_json::{Map, Value};
 use tandem_cluster::conf_syntax::{self, Entry};
+use tandem_common::peers::client::encode;
+use tandem_common::peers::transport::PeerError;
 use tandem_common::telemetry::metrics::GrpcClients;
 use tandem_config::key::ConfigKey;
 use tandem_nacos2::balance::{Balancer, LoadMetrics};
 
 use crate::http::operators::host_load;
 use crate::node::Node;
+
+/// The path at which a member says whether it has a connection.
+pub(crate) const IS_CONNECTED: &str = "/v1/core/cluster/tandem/connection";
+/// Timeout for that answer.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A client that has set up its connection.
 #[derive(Debug, Clone)]
@@ -36,6 +43,11 @@ pub struct Connection {
 pub trait Connections: fmt::Debug + Send + Sync {
     /// The present connections, the oldest first.
     fn all(&self) -> Vec<Connection>;
+
+    /// Whether the connection with this id is open.
+    fn has(&self, id: &str) -> bool {
+        self.all().iter().any(|connection| connection.id == id)
+    }
 
     /// The connections, each with the user whose own password it has logged in with.
     fn logins(&self) -> Vec<(Connection, Option<String>)> {
@@ -65,6 +77,25 @@ impl Node {
     /// The present connections of gRPC clients.
     pub fn connected(&self) -> Vec<Connection> {
         self.connections.get().map(|connections| connections.all()).unwrap_or_default()
+    }
+
+    /// Whether this node has the connection with this id.
+    pub(crate) fn has_connection(&self, id: &str) -> bool {
+        self.connections.get().is_some_and(|connections| connections.has(id))
+    }
+
+    /// Whether a connection to a member is known to have ended. An empty address stands for this node.
+    pub(crate) async fn has_connection_ended(&self, member: &str, id: &str) -> bool {
+        if member.is_empty() || member == self.members.self_address() {
+            return !self.has_connection(id);
+        }
+        let path = format!("{IS_CONNECTED}?id={}", encode(id));
+        match self.distro.client().get(member, &path, MEMBER_TIMEOUT).await {
+            Ok(body) => serde_json::from_slice(&body).is_ok_and(|is_connected: bool| !is_connected),
+            // A member that has stopped or left serves no client.
+            Err(PeerError::Refused | PeerError::NoMember) => true,
+            Err(_) => false,
+        }
     }
 
     /// Asks a client to connect again, to this member if one is given.

@@ -71,6 +71,11 @@ pub fn of_ai(namespace: &str, name: &str) -> String {
     of(namespace, "DEFAULT_GROUP", Kind::Ai, name)
 }
 
+/// A lock. Locks have no namespace, and Nacos counts them to the default one.
+pub fn of_lock(key: &str) -> String {
+    format!(":*:lock/{key}")
+}
+
 pub(crate) fn of(space: &str, group: &str, kind: Kind, name: &str) -> String {
     // The first colon ends the namespace, and the first slash the kind.
     let (space, kind) = (namespace(space).replace(':', "%3A"), kind.word());

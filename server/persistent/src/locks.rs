@@ -4,7 +4,12 @@
 //! monotonic clock. A node that applies it late, or again after a restart, therefore errs on the safe side. The leader removes
 //! expired locks through the log, so that no restart brings them back.
 //!
-//! An operation with an unknown outcome is never repeated.
+//! An operation with an unknown outcome is not repeated here. Only a renewal can be repeated without harm.
+//!
+//! A lock without an owner belongs to a connection. Its holder may return over a new connection, and then looks like every other
+//! process of its user and host. [`LockTable::former_self`] says when that is believed.
+
+mod lapses;
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -13,6 +18,8 @@ use serde::{Deserialize, Serialize};
 use tandem_common::clock::now_ms;
 use tandem_naming::error::NamingError;
 use tokio::time::Instant;
+
+use self::lapses::Lapses;
 
 /// The only type of lock that official nodes have before 3.3.
 pub const LOCK_TYPE: &str = "NACOS_LOCK";
@@ -24,6 +31,8 @@ pub const KEY_BYTES_MAX: usize = 512;
 const DEPTH_MAX: u32 = 1_000_000;
 /// The longest time that is counted, ms: ten years.
 const LEFT_MAX_MS: i64 = 10 * 365 * 24 * 3_600_000;
+/// A node may apply the removal of an expired lock this much before the lock ends by its own clock.
+const CLOCK_LAG_MAX: Duration = Duration::from_secs(1);
 
 /// A client that asks for a lock.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +46,19 @@ pub struct Holder {
     /// The thread that asks, for the locks of clients from 3.3 on. With the user, it takes the place of the connection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
+    /// The address of the member that has its connection. Empty with an owner, and in grants of version 0.3.0.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub member: String,
+    /// Whether another process of this user and address may release the lock late ([`LockTable::has_lookalike`]).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_lookalike: bool,
+}
+
+impl Holder {
+    /// Whether a node can tell two clients apart only by their connections.
+    fn looks_like(&self, other: &Holder) -> bool {
+        self.owner.is_none() && other.owner.is_none() && self.user == other.user && self.address == other.address
+    }
 }
 
 /// Who has a lock, and for how long.
@@ -57,7 +79,7 @@ pub enum LockOperation {
     Enter(Lease),
     /// Begins the time of a lock anew, unless another client has it by now. An owner must still hold it.
     Renew(Lease),
-    /// Undoes one acquisition, if this client holds the lock. It has been connected for this long.
+    /// Undoes one acquisition, if this client holds the lock. See [`LockOperation::release`].
     Release(Holder, Duration),
     /// Frees a lock, whoever holds it.
     ReleaseAny,
@@ -66,6 +88,12 @@ pub enum LockOperation {
 }
 
 impl LockOperation {
+    /// The release by exactly this connection or owner. A leader of version 0.3.0 would also accept another connection that is younger
+    /// than the lock, so the operation states an age that no lock has.
+    pub fn release(client: Holder) -> Self {
+        LockOperation::Release(client, Duration::MAX)
+    }
+
     /// What is stored after a success at a lock that is held at most once. `None` if the lock is free then.
     pub fn grant(&self) -> Option<Grant> {
         let (LockOperation::Acquire(lease) | LockOperation::Enter(lease) | LockOperation::Renew(lease)) = self else {
@@ -102,8 +130,12 @@ impl Grant {
         Grant { expiry_ms: now_ms().saturating_add(lease.ms), lease: Some(lease.clone()), reentries }
     }
 
+    fn holder(&self) -> Option<&Holder> {
+        self.lease.as_ref().map(|lease| &lease.holder)
+    }
+
     fn owner(&self) -> Option<&str> {
-        self.lease.as_ref()?.holder.owner.as_deref()
+        self.holder()?.owner.as_deref()
     }
 
     fn user(&self) -> &str {
@@ -119,14 +151,11 @@ struct Lock {
 }
 
 impl Lock {
-    /// Whether a client may release it. A holder that has lost its connection returns from the same address.
-    fn is_of(&self, client: &Holder, connected: Duration) -> bool {
-        let Some(Lease { holder, .. }) = &self.grant.lease else { return client.owner.is_none() };
-        if holder.owner.is_some() || client.owner.is_some() {
-            return holder.user == client.user && holder.owner == client.owner;
-        }
-        let has_returned = holder.address == client.address && connected < self.applied.elapsed();
-        holder.user == client.user && (holder.connection == client.connection || has_returned)
+    /// Whether a client holds it.
+    fn is_of(&self, client: &Holder) -> bool {
+        let Some(holder) = self.grant.holder() else { return client.owner.is_none() };
+        let is_same_connection = holder.connection == client.connection;
+        holder.user == client.user && holder.owner == client.owner && (holder.owner.is_some() || is_same_connection)
     }
 }
 
@@ -137,6 +166,7 @@ pub struct LockTable {
     by_end: BTreeSet<(Instant, String)>,
     /// The number of locks of each user that has some.
     by_user: HashMap<String, usize>,
+    lapses: Lapses,
 }
 
 impl LockTable {
@@ -151,10 +181,10 @@ impl LockTable {
                 self.check_room(&lease.holder.user).map(|()| true)
             }
             (LockOperation::Enter(lease), Some(lock)) => {
-                Ok(lock.is_of(&lease.holder, Duration::MAX) && lock.grant.reentries + 1 < DEPTH_MAX)
+                Ok(lock.is_of(&lease.holder) && lock.grant.reentries + 1 < DEPTH_MAX)
             }
-            (LockOperation::Renew(lease), Some(lock)) => Ok(lock.is_of(&lease.holder, Duration::MAX)),
-            (LockOperation::Release(client, connected), Some(lock)) => Ok(lock.is_of(client, *connected)),
+            (LockOperation::Renew(lease), Some(lock)) => Ok(lock.is_of(&lease.holder)),
+            (LockOperation::Release(client, _), Some(lock)) => Ok(lock.is_of(client)),
             (LockOperation::ReleaseAny, Some(lock)) => Ok(lock.grant.owner().is_none()),
             (LockOperation::Remove, None) => Ok(self.locks.contains_key(key)),
             _ => Ok(false),
@@ -174,6 +204,23 @@ impl LockTable {
 
     fn held(&self, key: &str) -> Option<&Lock> {
         self.locks.get(key).filter(|lock| lock.end > Instant::now())
+    }
+
+    /// Whether another connection with the user and the address of this client has let the lock expire.
+    pub fn has_lookalike(&self, key: &str, client: &Holder) -> bool {
+        let is_lookalike = |holder: &Holder| holder.looks_like(client) && holder.connection != client.connection;
+        // An expired lock is a lapse that is not noted yet.
+        let has_just_lapsed = self.get(key).and_then(Grant::holder).is_some_and(is_lookalike);
+        has_just_lapsed || self.lapses.has_other(key, client)
+    }
+
+    /// The holder of a lock, if this client may be the same process after a reconnect. It has been connected for this long.
+    /// The caller must still make sure that the connection of that holder has ended.
+    pub fn former_self(&self, key: &str, client: &Holder, connected: Duration) -> Option<Holder> {
+        let lock = self.held(key)?;
+        let holder = lock.grant.holder()?;
+        let is_younger_than_lock = connected < lock.applied.elapsed();
+        (holder.looks_like(client) && is_younger_than_lock && !holder.has_lookalike).then(|| holder.clone())
     }
 
     /// Whether nobody holds a lock.
@@ -208,6 +255,12 @@ impl LockTable {
 
     fn remove(&mut self, key: &str) {
         let Some((key, lock)) = self.locks.remove_entry(key) else { return };
+        if let Some(holder) = lock.grant.holder()
+            && holder.owner.is_none()
+            && lock.end <= Instant::now() + CLOCK_LAG_MAX
+        {
+            self.lapses.note(&key, holder);
+        }
         self.by_end.remove(&(lock.end, key));
         match self.by_user.get_mut(lock.grant.user()) {
             Some(count) if *count > 1 => *count -= 1,
@@ -241,7 +294,12 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     fn holder(user: &str, address: &str, connection: &str) -> Holder {
-        Holder { user: user.to_owned(), address: address.to_owned(), connection: connection.to_owned(), owner: None }
+        Holder {
+            user: user.to_owned(),
+            address: address.to_owned(),
+            connection: connection.to_owned(),
+            ..Holder::default()
+        }
     }
 
     fn lease(user: &str) -> Lease {
@@ -263,27 +321,44 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_the_holder_releases_also_over_a_new_connection() {
+    async fn only_a_younger_connection_of_the_same_user_and_address_may_be_the_holder() {
         let mut table = LockTable::default();
         table.set("a", LockOperation::Acquire(lease("ann")).grant());
         advance(2 * SECOND).await;
-        for (client, connected_s, may) in [
-            (holder("ann", "10.0.0.1", "first"), 9, true),
+        for (client, connected_s, may_have_returned) in [
+            (holder("ann", "10.0.0.1", "first"), 9, false),
             (holder("ann", "10.0.0.1", "new"), 1, true),
             (holder("ann", "10.0.0.1", "of a former holder"), 9, false),
             (holder("ann", "10.0.0.2", "new"), 1, false),
             (holder("bob", "10.0.0.1", "first"), 1, false),
         ] {
             let renewal = LockOperation::Renew(Lease { holder: client.clone(), ms: 1 });
-            assert_eq!(table.admits("a", &renewal), Ok(may && client.connection == "first"), "{client:?}");
+            let holds = client == lease("ann").holder;
+            assert_eq!(table.admits("a", &renewal), Ok(holds), "{client:?}");
+            assert_eq!(table.admits("a", &LockOperation::release(client.clone())), Ok(holds), "{client:?}");
             assert_eq!(
-                table.admits("a", &LockOperation::Release(client.clone(), connected_s * SECOND)),
-                Ok(may),
+                table.former_self("a", &client, connected_s * SECOND).is_some(),
+                may_have_returned,
                 "{client:?}"
             );
         }
         advance(SECOND).await;
-        assert_eq!(table.admits("a", &LockOperation::Release(lease("ann").holder, SECOND)), Ok(false));
+        assert_eq!(table.admits("a", &LockOperation::release(lease("ann").holder)), Ok(false));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_lock_that_expired_leaves_a_lookalike() {
+        let mut table = LockTable::default();
+        let neighbour = holder("ann", "10.0.0.1", "second");
+        for (held_s, has_lookalike) in [(1, false), (3, true)] {
+            table.set("a", LockOperation::Acquire(lease("ann")).grant());
+            advance(held_s * SECOND).await;
+            table.set("a", None);
+            assert_eq!(table.has_lookalike("a", &neighbour), has_lookalike);
+        }
+        assert!(!table.has_lookalike("a", &lease("ann").holder));
+        assert!(!table.has_lookalike("a", &holder("ann", "10.0.0.2", "second")));
+        assert!(!table.has_lookalike("b", &neighbour));
     }
 
     #[tokio::test(start_paused = true)]
@@ -300,7 +375,7 @@ mod tests {
         assert_eq!(table.admits("a", &LockOperation::ReleaseAny), Ok(false));
         advance(3 * SECOND).await;
         assert_eq!(table.admits("a", &renew), Ok(false));
-        assert_eq!(table.admits("a", &LockOperation::Release(owned.holder, SECOND)), Ok(false));
+        assert_eq!(table.admits("a", &LockOperation::release(owned.holder)), Ok(false));
         assert_eq!(table.grant_after("a", &enter).unwrap().reentries, 0);
     }
 

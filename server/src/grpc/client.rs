@@ -10,6 +10,8 @@ mod rights;
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use indexmap::IndexMap;
 use parking_lot::Mutex;
@@ -29,7 +31,7 @@ use tandem_naming::model::ServiceId;
 use tandem_naming::push::subscribers::{FOR_EVER, Subscriber};
 use tandem_naming_service::sessions::{Ending, Session};
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{debug, info, warn};
@@ -43,7 +45,10 @@ use crate::http::request::client_address;
 use crate::node::Node;
 use tandem_nacos2::payload::Received;
 
-static TOO_MANY_LABELS: Seldom = Seldom::every(std::time::Duration::from_secs(60));
+static TOO_MANY_LABELS: Seldom = Seldom::every(Duration::from_secs(60));
+
+/// How long a client usually takes at most to move to another node. A node that stops keeps its connections for longer.
+const USUAL_MOVE: Duration = Duration::from_millis(1500);
 
 /// A client, from the start of its TCP connection.
 #[derive(Debug)]
@@ -65,6 +70,10 @@ pub(super) struct Client {
     pub(super) turns: Arc<Turns>,
     /// Messages to the client.
     pub(super) outbox: Arc<Outbox>,
+    /// Whether it has ever waited for a lock.
+    pub(super) has_waited: AtomicBool,
+    /// When it was last asked to connect to another node.
+    asked_to_move: Mutex<Option<Instant>>,
     state: Mutex<State>,
     /// Notified when the set-up has been handled.
     set_up: Notify,
@@ -164,6 +173,8 @@ impl Client {
             asker,
             turns,
             outbox,
+            has_waited: AtomicBool::new(false),
+            asked_to_move: Mutex::default(),
             state: Mutex::new(state),
             set_up: Notify::new(),
             hung_up: CancellationToken::new(),
@@ -279,8 +290,18 @@ impl Client {
         }
         const KIND: &str = "ConnectResetRequest";
         self.session.send_away();
+        *self.asked_to_move.lock() = Some(Instant::now());
+        self.waiters.wake_all_of(self);
         let (server_ip, server_port) = to.map(|(host, port)| (host, port.to_string())).unzip();
         self.outbox.request(Subject::Connection(KIND), KIND, &Reset { server_ip, server_port, module: "internal" });
+    }
+
+    /// Holds a response back while the client moves to another node. An SDK repeats a request there that got no response here.
+    pub(super) async fn let_move(&self) {
+        let asked = *self.asked_to_move.lock();
+        if let Some(asked) = asked {
+            sleep_until(asked + USUAL_MOVE).await;
+        }
     }
 
     /// The connection as operators see it. `None` before its set-up.

@@ -108,6 +108,10 @@ impl Connections for Clients {
         all
     }
 
+    fn has(&self, id: &str) -> bool {
+        self.0.lock().contains_key(id)
+    }
+
     fn logins(&self) -> Vec<(Connection, Option<String>)> {
         let clients: Vec<_> = self.0.lock().values().map(|watched| Arc::clone(&watched.client)).collect();
         clients.iter().filter_map(|client| Some((client.described()?, client.own_login()))).collect()

@@ -1,5 +1,7 @@
 //! The locks of clients. The scenario `contended-locks` has them under faults, and beside official nodes.
 
+mod holders;
+
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};

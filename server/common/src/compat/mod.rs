@@ -23,6 +23,7 @@
 //! | 3.2 | the name of an MCP server has up to 128 characters, also `.` and `/` | 64, and neither |
 //! | 3.3 | a deletion or a clone by ids that names no source namespace stays within the default or the target namespace | ids of all namespaces count |
 //! | 3.3 | clients must log in, unless a setting says otherwise | they need not |
+//! | 3.3 | every lock needs a permission | only a lock with an owner does |
 //!
 //! The format of a node's own files does not depend on it. The rows in a database server are those that the version
 //! would write, and that of the members counts before the stated one:
@@ -163,6 +164,7 @@ pub enum Behaviour {
     LongMcpNames,
     AgentsInTables,
     Library,
+    LockPermissions,
 }
 
 impl Behaviour {
@@ -178,7 +180,7 @@ impl Behaviour {
             Behaviour::LaterCards | Behaviour::LongMcpNames | Behaviour::Library => [3, 2, 0],
             Behaviour::AgentsInTables | Behaviour::IdsOfOneNamespace => [3, 3, 0],
             Behaviour::RenamedFields => [3, 1, 0],
-            Behaviour::ClientsLogIn => [3, 3, 0],
+            Behaviour::ClientsLogIn | Behaviour::LockPermissions => [3, 3, 0],
             Behaviour::ReportsByGrpc => [2, 2, 1],
             Behaviour::GrayNames => [2, 5, 0],
             Behaviour::MembersSendIdentity | Behaviour::PublicTenant | Behaviour::Locks => [3, 0, 0],

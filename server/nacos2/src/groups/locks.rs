@@ -164,6 +164,11 @@ impl Records for Locks {
 }
 
 impl Groups {
+    /// Looks at the locks as this node has applied them.
+    pub fn look_at_locks(&self, look: &mut dyn FnMut(&LockTable)) {
+        look(&self.common.shown.locks.lock());
+    }
+
     /// As the leader, removes locks that have expired.
     pub async fn remove_expired_locks(&self) {
         if self.locks.as_ref().is_some_and(|group| group.raft.status().role == Role::Leader) {

@@ -155,7 +155,7 @@ fn an_entry_of_an_official_leader_never_shortens_a_lock_and_a_tandem_leader_logs
     };
     let release = |connection: &str| {
         let holder = Holder { connection: connection.to_owned(), ..Holder::default() };
-        locks::request("a", &LockOperation::Release(holder, std::time::Duration::MAX))
+        locks::request("a", &LockOperation::release(holder))
     };
     let requests =
         [acquire(1, "second"), release("any"), acquire(9_000_000, "second"), release("first"), release("second")];

@@ -6,7 +6,7 @@ use super::Writer;
 use super::service_lock::Record;
 use super::write_attempt::{Failure, NotApplied};
 use crate::entries;
-use crate::locks::LockOperation;
+use crate::locks::{LockOperation, LockTable};
 use crate::state::locks::records;
 
 /// Expired locks that one entry removes.
@@ -22,9 +22,9 @@ impl Writer {
         self.until_done(|| self.attempt_locks(&keys, operation)).await
     }
 
-    /// Whether nobody holds a lock, as far as this node knows.
-    pub fn is_lock_free(&self, key: &str) -> bool {
-        self.data.locks(|table| table.is_free(key))
+    /// Looks at the locks as this node has applied them.
+    pub fn look_at_locks(&self, look: &mut dyn FnMut(&LockTable)) {
+        self.data.locks(look);
     }
 
     /// As the leader, removes the locks that have expired.

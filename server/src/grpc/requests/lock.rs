@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use serde::Serialize;
+use tandem_auth::resource::{self, Action};
+use tandem_common::compat::Behaviour;
 use tandem_common::java::jackson::bean;
 use tandem_naming::error::NamingError;
 use tandem_persistent::locks::{Holder, KEY_BYTES_MAX, LOCK_TYPE, Lease, LockOperation};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Answer, INVALID_PARAM, NO_CODE, NOT_IMPLEMENTED, Refusal, Request, SERVER_ERROR, success_with};
+use crate::grpc::client::Client;
 use crate::grpc::waiters::Wish;
 use crate::node::Node;
 
@@ -19,6 +22,9 @@ const REENTRANT: &str = "REENTRANT";
 const NON_REENTRANT: &str = "NON_REENTRANT";
 /// A grant that has taken longer is renewed before the client hears of it.
 const PROMPT: Duration = Duration::from_millis(250);
+/// How long a renewal is repeated, and the pause between two attempts. The Java client waits for 15 s.
+const RENEWAL_MAX: Duration = Duration::from_secs(14);
+const RENEWAL_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(super) struct LockOperationRequest {
@@ -90,8 +96,7 @@ pub(super) async fn operation(request: Request<'_>) -> Answer {
     if !node.replication.has_locks() {
         return Err(Refusal::answer(NOT_IMPLEMENTED, "A cluster of Nacos 2.x has no locks."));
     }
-    // Nacos has no permission for locks, so a login is enough.
-    let user = request.user().await?.map(|user| user.name.clone()).unwrap_or_default();
+    let user = request.user().await?;
     let LockOperationRequest { action, lock } = request.fields()?;
     let lock = lock.ok_or_else(|| Refusal::answer(INVALID_PARAM, "the request has no LockInstance"))?;
     let unknown = || Refusal::answer(NO_CODE, "There is no Handler of such operations!");
@@ -100,24 +105,42 @@ pub(super) async fn operation(request: Request<'_>) -> Answer {
     }
     let owner = lock.checked_owner(node)?;
     let (key, lock_type) = (lock.key.as_deref().unwrap_or_default(), lock.lock_type.as_deref().unwrap_or_default());
-    let (address, connection) = (request.about.address.clone(), client.id.to_string());
-    let holder = Holder { user, address, connection, owner: owner.map(str::to_owned) };
+    // Nacos 3.3 has introduced both the owners and the permission.
+    if let Some(user) = &user
+        && (owner.is_some() || node.compat().has(Behaviour::LockPermissions))
+    {
+        user.check(&resource::of_lock(key), Action::Write)?;
+    }
+    let mut holder = Holder {
+        user: user.map(|user| user.name.clone()).unwrap_or_default(),
+        address: request.about.address.clone(),
+        connection: client.id.to_string(),
+        owner: owner.map(str::to_owned),
+        ..Holder::default()
+    };
+    if owner.is_none() {
+        node.members.self_address().clone_into(&mut holder.member);
+        holder.has_lookalike = node.read_locks(|table| table.has_lookalike(key, &holder));
+    }
     let lease = Lease { holder, ms: node.settings.locks.granted_ms(lock.expired_time.unwrap_or(-1)) };
-    let operation = match action.as_str() {
-        "ACQUIRE" if lock_type == REENTRANT => Some(LockOperation::Enter(lease)),
-        "ACQUIRE" => Some(LockOperation::Acquire(lease)),
-        "RELEASE" if owner.is_none() && node.settings.locks.anybody_releases => Some(LockOperation::ReleaseAny),
-        "RELEASE" => Some(LockOperation::Release(lease.holder, client.connected.elapsed())),
-        "RENEW" if owner.is_some() => Some(LockOperation::Renew(lease)),
-        "CANCEL_WAIT" => None,
+    let depth = match action.as_str() {
+        "ACQUIRE" if lock_type == REENTRANT => acquire(node, key, LockOperation::Enter, lease).await,
+        "ACQUIRE" => acquire(node, key, LockOperation::Acquire, lease).await,
+        "RELEASE" if owner.is_none() && node.settings.locks.anybody_releases => {
+            node.replication.lock(node, key, &LockOperation::ReleaseAny).await
+        }
+        "RELEASE" => release(client, key, lease.holder).await,
+        "RENEW" if owner.is_some() => renew(node, key, lease).await,
+        "CANCEL_WAIT" => Ok(Some(0)),
         _ => return Err(unknown()),
     };
-    let depth = match operation {
-        Some(operation) => carry_out(node, key, operation).await.map_err(refusal)?,
-        None => Some(0),
-    };
+    let depth = depth.map_err(refusal)?;
     let of_owner = |owner| outcome_for_owner(Wish { client, key, lock_type, owner }, &action, lock.wait_time, depth);
     let lock_result = owner.map(of_owner).transpose()?;
+    if lock_result.as_ref().is_some_and(|result| result.wait_position.is_some()) {
+        // A place at this node is of no use to a client that leaves it.
+        client.let_move().await;
+    }
     Ok(success_with(&LockOperationResponse { result: depth.is_some(), lock_result }))
 }
 
@@ -150,14 +173,46 @@ fn refusal(error: NamingError) -> Refusal {
     }
 }
 
-/// Other nodes count the time of a lock from their entry. If this one was slow, that time may be over.
-async fn carry_out(node: &Node, key: &str, operation: LockOperation) -> Result<Option<u32>, NamingError> {
+/// How often the lock is held after an operation. `None` if its state does not admit the operation.
+type Depth = Result<Option<u32>, NamingError>;
+
+/// Takes a lock. Other nodes count its time from their entry. If this node was slow, that time may be over, so it renews the lock.
+async fn acquire(node: &Node, key: &str, operation: fn(Lease) -> LockOperation, lease: Lease) -> Depth {
     let began = Instant::now();
-    let depth = node.replication.lock(node, key, &operation).await?;
-    match operation {
-        LockOperation::Acquire(lease) | LockOperation::Enter(lease) if depth.is_some() && began.elapsed() > PROMPT => {
-            node.replication.lock(node, key, &LockOperation::Renew(lease)).await
+    let depth = node.replication.lock(node, key, &operation(lease.clone())).await?;
+    if depth.is_some() && began.elapsed() > PROMPT {
+        return node.replication.lock(node, key, &LockOperation::Renew(lease)).await;
+    }
+    Ok(depth)
+}
+
+/// Renews the lock of an owner. After one failure the Java client never renews it again, so this outlasts a change of the leader.
+async fn renew(node: &Node, key: &str, lease: Lease) -> Depth {
+    let operation = LockOperation::Renew(lease);
+    let deadline = Instant::now() + RENEWAL_MAX;
+    let mut cause = "the cluster has not confirmed the renewal in time".to_owned();
+    while Instant::now() < deadline {
+        match timeout_at(deadline, node.replication.lock(node, key, &operation)).await {
+            Ok(Err(NamingError::Nacos(_, why))) => cause = why,
+            Ok(outcome) => return outcome,
+            Err(_) => break,
         }
-        _ => Ok(depth),
+        sleep(RENEWAL_PAUSE).await;
+    }
+    Err(NamingError::Nacos(SERVER_ERROR, cause))
+}
+
+/// Releases a lock that a client holds, or that it has held over a connection that has ended.
+async fn release(client: &Client, key: &str, holder: Holder) -> Depth {
+    let node = &client.node;
+    let depth = node.replication.lock(node, key, &LockOperation::release(holder.clone())).await?;
+    if depth.is_some() {
+        return Ok(depth);
+    }
+    match node.read_locks(|table| table.former_self(key, &holder, client.connected.elapsed())) {
+        Some(former) if node.has_connection_ended(&former.member, &former.connection).await => {
+            node.replication.lock(node, key, &LockOperation::release(former)).await
+        }
+        _ => Ok(None),
     }
 }

@@ -297,6 +297,9 @@ pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'stat
 
 async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> Answer {
     if !client.node.serves_clients() {
+        if received.kind == lock::OPERATION {
+            client.let_move().await;
+        }
         let why = client.node.shedding().map(|why| format!("Use another server: {why}"));
         return Err(Refusal::port(
             INVALID_SERVER_STATUS,

@@ -18,7 +18,7 @@ use tandem_nacos2::Membership;
 use tandem_naming::error::NamingError;
 use tandem_naming::health_check::HealthCheck;
 use tandem_persistent::backup::Source;
-use tandem_persistent::locks::LockOperation;
+use tandem_persistent::locks::{LockOperation, LockTable};
 use tandem_persistent::member::RaftHost;
 
 use super::Node;
@@ -68,8 +68,8 @@ pub(crate) trait Replication: Debug + Send + Sync {
     /// Why the locks with owners of clients from 3.3 on cannot be granted now.
     fn obstacle_to_lock_owners(&self, node: &Node) -> Option<String>;
 
-    /// Whether such a lock is free, as far as this node knows.
-    fn is_lock_free(&self, node: &Node, key: &str) -> bool;
+    /// Looks at the locks as this node has applied them. It does nothing while the node starts.
+    fn look_at_locks(&self, node: &Node, look: &mut dyn FnMut(&LockTable));
 
     /// As the leader, removes the locks that have expired.
     fn remove_expired_locks<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, ()>;
@@ -83,6 +83,15 @@ pub(crate) trait Replication: Debug + Send + Sync {
 
     /// The way to the gRPC clients of official members, if they have any.
     fn balancing(&self) -> Option<&Membership>;
+}
+
+impl Node {
+    /// Reads something from the locks as this node has applied them. Returns the default while the node starts.
+    pub(crate) fn read_locks<T: Default>(&self, read: impl Fn(&LockTable) -> T) -> T {
+        let mut found = T::default();
+        self.replication.look_at_locks(self, &mut |table| found = read(table));
+        found
+    }
 }
 
 /// The kind that the settings name.

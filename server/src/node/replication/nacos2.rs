@@ -13,7 +13,7 @@ use tandem_nacos2::watch::Watch;
 use tandem_nacos2::{Membership, Parts, survey};
 use tandem_naming::health_check::HealthCheck;
 use tandem_persistent::backup::Source;
-use tandem_persistent::locks::LockOperation;
+use tandem_persistent::locks::{LockOperation, LockTable};
 use tandem_persistent::member::RaftHost;
 
 use super::{LockOutcome, Replication, still_starting};
@@ -134,8 +134,10 @@ impl Replication for Nacos2Replication {
         Some(format!("a cluster of Nacos {version} has no locks with owners: they come with `tandem-server finish`"))
     }
 
-    fn is_lock_free(&self, _: &Node, _: &str) -> bool {
-        false
+    fn look_at_locks(&self, _: &Node, look: &mut dyn FnMut(&LockTable)) {
+        if let Some(membership) = self.membership.get() {
+            membership.groups().look_at_locks(look);
+        }
     }
 
     fn remove_expired_locks<'a>(&'a self, _: &'a Node) -> BoxFuture<'a, ()> {

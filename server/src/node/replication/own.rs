@@ -15,7 +15,7 @@ use tandem_nacos2::Membership;
 use tandem_nacos2::watch::remembered_zone;
 use tandem_naming::health_check::HealthCheck;
 use tandem_persistent::backup::Source;
-use tandem_persistent::locks::LockOperation;
+use tandem_persistent::locks::{LockOperation, LockTable};
 use tandem_persistent::member::{Dependencies, GroupMember, RaftHost, Stored};
 
 use super::{LockOutcome, Replication, still_starting};
@@ -119,8 +119,10 @@ impl Replication for OwnReplication {
         Some(format!("the member {} has no locks with owners: replace it by Tandem 0.3.0 or later", member.address))
     }
 
-    fn is_lock_free(&self, node: &Node, key: &str) -> bool {
-        node.persistent.get().is_some_and(|group| group.writer.is_lock_free(key))
+    fn look_at_locks(&self, node: &Node, look: &mut dyn FnMut(&LockTable)) {
+        if let Some(group) = node.persistent.get() {
+            group.writer.look_at_locks(look);
+        }
     }
 
     fn remove_expired_locks<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, ()> {
