@@ -26,7 +26,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tandem_ai::RegistryState;
+use tandem_ai::AiState;
 use tandem_auth::Auth;
 use tandem_cluster::callers::Callers;
 use tandem_cluster::leave::Departures;
@@ -144,7 +144,7 @@ pub struct Node {
     pub(crate) trends: tandem_console::trends::Trends,
     /// The configuration service, once it loaded everything.
     pub configs: Arc<OnceLock<Arc<Configs>>>,
-    ai_state: RegistryState,
+    ai_state: AiState,
     pub(crate) lacking_routes: Lacks,
     pub(crate) lacking_requests: Lacks,
     /// Connections and memory, which clients share.
@@ -222,7 +222,7 @@ impl Node {
             console: OnceLock::new(),
             trends: Default::default(),
             configs: Arc::default(),
-            ai_state: RegistryState::default(),
+            ai_state: AiState::default(),
             lacking_routes: Lacks::default(),
             lacking_requests: Lacks::default(),
             members,
@@ -323,7 +323,7 @@ impl Node {
     }
 
     /// What the AI registries keep in memory, or why this node has no such registries.
-    pub(crate) fn ai_state(&self) -> Result<&RegistryState, &'static str> {
+    pub(crate) fn ai_state(&self) -> Result<&AiState, &'static str> {
         match (self.settings.has_ai_registries, self.serves_configs()) {
             (false, _) => Err("the registries of MCP servers and agents are off: see nacos.extension.ai.enabled"),
             (_, false) => Err("MCP servers and agents are kept as configurations, and this node serves none"),

@@ -42,7 +42,7 @@ const VERSIONS_MAX: usize = 1_000;
 
 /// What the registries of a node keep in memory between requests.
 #[derive(Debug, Default)]
-pub struct RegistryState {
+pub struct AiState {
     names: NameIndex,
     large_contents: library::LargeContents,
 }
@@ -69,7 +69,7 @@ impl<'a> Registries<'a> {
     pub fn new(
         configs: &'a Arc<Configs>,
         naming: &'a NamingService,
-        state: &'a RegistryState,
+        state: &'a AiState,
         requester: Requester<'a>,
         namespace: &'a str,
     ) -> Result<Self> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tandem_ai::RegistryState;
+use tandem_ai::AiState;
 use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
 use tandem_common::telemetry::alarm::Alarm;
@@ -51,7 +51,7 @@ pub trait Host: Sync {
         self.naming_service().read()
     }
     /// What the AI registries keep in memory.
-    fn ai_state(&self) -> Result<&RegistryState, Failure>;
+    fn ai_state(&self) -> Result<&AiState, Failure>;
     /// The members of the cluster.
     fn members(&self) -> &Members;
     /// The figures of the last minutes.

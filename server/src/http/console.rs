@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use http::Method;
 use parking_lot::Mutex;
-use tandem_ai::RegistryState;
+use tandem_ai::AiState;
 use tandem_auth::{Auth, User};
 use tandem_cluster::members::Members;
 use tandem_common::settings::auth::OperatorSide;
@@ -175,7 +175,7 @@ impl Host for Serving<'_> {
         &self.node.naming
     }
 
-    fn ai_state(&self) -> Result<&RegistryState, Failure> {
+    fn ai_state(&self) -> Result<&AiState, Failure> {
         let absent =
             |why| Failure::new(404, "This node has no AI registries.", "此节点未启用 AI 注册中心。").because(why);
         self.node.ai_state().map_err(absent)

@@ -291,6 +291,7 @@ fn the_same_endpoints_are_guarded_as_at_official_nodes() {
         .chain(&[("GET", "/v1/core/ops/status", Resource::Everything, Action::Read)])
         .chain(&[("GET", "/v1/core/ops/clients", Resource::Everything, Action::Read)])
         .chain(&[("GET", "/v1/cs/communication/tandem/listeners", Resource::Everything, Action::Read)])
+        .chain(&[("GET", "/v1/core/cluster/tandem/connection", Resource::Everything, Action::Read)])
         .map(|&(method, path, resource, action)| ((method, path), Guard { resource, action }))
         .collect();
     // The tests in `permissions` ask the routes of later versions.

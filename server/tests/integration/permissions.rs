@@ -209,5 +209,5 @@ async fn the_switch_for_the_admin_api_leaves_only_clients_in() {
     let server = closed(|settings| (settings.auth.is_enabled, settings.auth.is_admin_enabled) = (false, true)).await;
     let (open, _) = Stranger(&server).passes("").await;
     let later: Vec<_> = open.iter().filter(|name| !name.contains(" /v1/")).collect();
-    assert!(later.len() == 7 && later.iter().all(|name| name.contains(" /v3/client/")), "{later:?}");
+    assert!(later.len() == 8 && later.iter().all(|name| name.contains(" /v3/client/")), "{later:?}");
 }
