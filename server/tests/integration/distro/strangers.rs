@@ -49,7 +49,7 @@ const FOR_CLIENTS: [(&str, &str); 33] = [
     ("PUT", "/v1/console/namespaces"),
     ("DELETE", "/v1/console/namespaces"),
 ];
-const FOR_MEMBERS: [(&str, &str); 18] = [
+const FOR_MEMBERS: [(&str, &str); 19] = [
     // Clients may call these as well, one at a time.
     ("GET", "/v1/ns/service/subscribers"),
     ("GET", "/v1/ns/distro/datum"),
@@ -65,6 +65,7 @@ const FOR_MEMBERS: [(&str, &str); 18] = [
     ("POST", "/v1/ns/distro/tandem/logouts"),
     ("POST", "/v1/ns/service/status"),
     ("POST", "/v1/core/cluster/report"),
+    ("GET", "/v1/core/cluster/tandem/connection"),
     ("GET", "/v1/cs/communication/dataChange"),
     ("GET", "/v1/cs/communication/configWatchers"),
     ("GET", "/v1/cs/communication/tandem/listeners"),
