@@ -210,3 +210,14 @@ fn a_value_that_the_database_cannot_hold_is_the_fault_of_the_request() {
     }
     node.publish("app", "still works");
 }
+
+#[test]
+fn the_url_may_keep_the_parameters_of_the_template_for_mysql() {
+    let Some(server) = Postgres::start() else { return };
+    let template = "characterEncoding=utf8&connectTimeout=1000&socketTimeout=3000&autoReconnect=true&useUnicode=true\
+                    &useSSL=false&serverTimezone=UTC&allowPublicKeyRetrieval=true";
+    let node = standalone_with(flags(&server, server.port, template));
+    node.publish("app", "1");
+    assert_eq!(server.sql("SELECT content FROM config_info"), "1");
+    assert!(node.log().contains("useSSL"), "{}", node.log());
+}

@@ -15,6 +15,10 @@ const OF_JAVA: &str = "characterencoding useunicode autoreconnect autoreconnectf
     trustcertificatekeystoretype clientcertificatekeystoretype preparethreshold preparedstatementcachequeries";
 /// Parts of the names of parameters about TLS and authentication.
 const CRITICAL: [&str; 7] = ["ssl", "tls", "cert", "store", "auth", "password", "socketfactory"];
+/// The parameters of MySQL that name no file. PostgreSQL's driver ignores them, so people keep them when they change only
+/// the scheme of the official template's URL.
+const TLS_OF_MYSQL: [&str; 5] =
+    ["useSSL", "requireSSL", "verifyServerCertificate", "tlsVersions", "enabledTLSProtocols"];
 
 /// The value of `serverTimezone` that asks for the zone of the database.
 pub const ZONE_OF_SERVER: &str = "SERVER";
@@ -145,7 +149,7 @@ pub(super) fn parse(url: &str, pool: PoolSettings) -> Result<Url, String> {
         },
     };
     let servers = hosts.split(',').map(|host| at_host(host, &server)).collect::<Option<_>>().ok_or_else(malformed)?;
-    Ok(Url { is_postgres, servers, unknown: parameters.unknown()? })
+    Ok(Url { is_postgres, servers, unknown: parameters.unknown(is_postgres)? })
 }
 
 fn at_host(host: &str, server: &SqlServer) -> Option<SqlServer> {
@@ -231,25 +235,55 @@ impl Parameters {
             ("require", Required),
             ("verify_ca", VerifyIssuer),
             ("verify_full", VerifyHost),
+            ("DISABLED", Disabled),
+            ("PREFERRED", Preferred),
+            ("REQUIRED", Required),
+            ("VERIFY_IDENTITY", VerifyHost),
         ];
         let is_bare = self.0.get("ssl").is_some_and(|(_, value)| value.is_empty());
         let older = if self.switch("ssl")?.unwrap_or(is_bare) { VerifyHost } else { Preferred };
         let (key, certificates) = (self.file("sslkey", "sslpassword")?, self.file("sslcert", "")?);
+        let stated = self.word("sslmode", &modes)?;
+        if stated.is_none() && older == Preferred {
+            self.refuse_demands_of_mysql()?;
+        }
         Ok(DatabaseTls {
-            mode: self.word("sslmode", &modes)?.unwrap_or(older),
+            mode: stated.unwrap_or(older),
             issuers: self.file("sslrootcert", "")?,
             identity: certificates.or(key.clone()).map(|certificates| Identity { certificates, key, alias: None }),
         })
     }
 
-    fn unknown(mut self) -> Result<Vec<String>, String> {
+    /// Refuses a switch of MySQL that demands TLS. To ignore it would leave the connection weaker than the URL suggests.
+    fn refuse_demands_of_mysql(&self) -> Result<(), String> {
+        let value = |name: &str| self.0.get(&name.to_lowercase()).map(|(_, value)| value.trim().to_lowercase());
+        if matches!(value("useSSL").as_deref(), Some("false" | "no")) {
+            return Ok(());
+        }
+        for (name, mode) in [("verifyServerCertificate", "verify-full"), ("requireSSL", "require")] {
+            if matches!(value(name).as_deref(), Some("true" | "yes")) {
+                return Err(format!("{name} is a parameter of MySQL: for PostgreSQL, write sslmode={mode}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The names of the parameters that have no effect.
+    fn unknown(mut self, is_postgres: bool) -> Result<Vec<String>, String> {
         self.0.retain(|name, _| !OF_JAVA.split_whitespace().any(|known| known == name));
         let mut names: Vec<_> = self.0.into_values().map(|(name, _)| name).collect();
         names.sort();
-        match names.iter().find(|name| CRITICAL.iter().any(|part| name.to_lowercase().contains(part))) {
-            Some(name) => Err(format!("this node does not know its parameter {name:?}, which is about security")),
-            None => Ok(names),
-        }
+        let is_critical = |name: &&String| {
+            let is_harmless = is_postgres && TLS_OF_MYSQL.iter().any(|known| known.eq_ignore_ascii_case(name.trim()));
+            !is_harmless && CRITICAL.iter().any(|part| name.to_lowercase().contains(part))
+        };
+        let Some(name) = names.iter().find(is_critical) else { return Ok(names) };
+        let known = if is_postgres {
+            "sslmode, sslrootcert, sslcert and sslkey"
+        } else {
+            "sslMode, trustCertificateKeyStoreUrl and clientCertificateKeyStoreUrl"
+        };
+        Err(format!("this node does not know its parameter {name:?}, which is about security: set up TLS with {known}"))
     }
 }
 
@@ -293,6 +327,10 @@ mod tests {
             ("postgresql://h/d", Preferred),
             ("postgresql://h/d?ssl", VerifyHost),
             ("postgresql://h/d?ssl=true&sslmode=require", Required),
+            ("postgresql://h/d?useSSL=false&verifyServerCertificate=true", Preferred),
+            ("postgresql://h/d?useSSL=true&verifyServerCertificate=false", Preferred),
+            ("postgresql://h/d?requireSSL=true&sslmode=require", Required),
+            ("postgresql://h/d?sslMode=DISABLED", Disabled),
         ] {
             assert_eq!(server(&format!("jdbc:{url}")).unwrap().tls.mode, mode, "{url}");
         }
@@ -327,6 +365,9 @@ mod tests {
             ("oracle://h/d", "must be a URL"),
             ("mysql://h/d?sslMode=REQUIERD", "sslMode must be"),
             ("mysql://h/d?tlsCiphersuites=x", "tlsCiphersuites"),
+            ("postgresql://h/d?useSSL=true&requireSSL=true", "write sslmode=require"),
+            ("postgresql://h/d?verifyServerCertificate=true", "write sslmode=verify-full"),
+            ("postgresql://h/d?trustCertificateKeyStoreUrl=file:/ca.p12", "sslrootcert"),
             ("mysql://h/d?tlsVersions=TLSv1.3", "must include TLSv1.2"),
             ("mysql://h/d?serverTimezone=GMT%2Bx", "time zone"),
             ("mysql://h/d?socketTimeout=3s", "whole number"),
