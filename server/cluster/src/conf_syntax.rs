@@ -23,7 +23,7 @@ pub struct Entry {
 
 /// An error in a list. One bad entry rejects the whole list.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[allow(missing_docs, reason = "the messages, which are the official ones, say it")]
+#[allow(missing_docs, reason = "the messages, most of which are the official ones, say it")]
 pub enum ConfError {
     #[error("ip and port string cannot be empty!")]
     Blank,
@@ -33,8 +33,10 @@ pub enum ConfError {
     Ipv4(String),
     #[error("The IP address(\"{0}\") is incorrect. If it is an IPv6 address, please use [] to enclose the IP part!")]
     Colons(String),
-    #[error("For input string: \"{0}\"")]
+    #[error("For input string: \"{0}\": the port must be a number up to 65535, as in 10.0.0.1:8848")]
     Port(String),
+    #[error("the entry {0} has quotation marks: write it without them, as in 10.0.0.1:8848")]
+    Quoted(String),
 }
 
 /// An unusable line of a member list.
@@ -108,6 +110,9 @@ pub(crate) fn parse_list(list: &str) -> Result<Vec<Entry>, ConfError> {
 pub fn parse_entry(text: &str) -> Result<Entry, ConfError> {
     if text.trim().is_empty() {
         return Err(ConfError::Blank);
+    }
+    if text.contains(['"', '\'', '“', '”', '‘', '’']) {
+        return Err(ConfError::Quoted(text.to_owned()));
     }
     if text.starts_with('[')
         && let Some(end) = text.find(']')
@@ -222,7 +227,9 @@ mod tests {
                 "The IP address(\"1:2:3\") is incorrect. If it is an IPv6 address, please use [] to enclose the IP part!",
             ),
             ("127.0.0.1:x", "For input string: \"x\""),
-            ("127.0.0.1:70000", "For input string: \"70000\""),
+            ("127.0.0.1:70000", "For input string: \"70000\": the port must be a number"),
+            ("127.0.0.1:\"8848\"", "line 1: the entry 127.0.0.1:\"8848\" has quotation marks"),
+            ("'127.0.0.1:8848'", "has quotation marks"),
             ("127.0.0.1:1,127.0.0.1:2,,x", "ip and port string cannot be empty!"),
             ("127.0.0.1:1, 127.0.0.1:2", "The IPv4 address(\" 127.0.0.1\") is incorrect."),
             ("192.168.16.101:8847?raft_port=8807", "For input string: \"8847?raft_port=8807\""),
