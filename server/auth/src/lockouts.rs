@@ -4,7 +4,7 @@ use tandem_common::limits::truncated;
 use tandem_common::settings::exceptions::Allowance;
 use tandem_database::{Database, DatabaseError, sql};
 
-use super::{DEFAULT_USER, expression};
+use super::{DEFAULT_USER, expression, tables};
 
 /// Maximum number of permissions that are named, and of the characters of each.
 const NAMED_MAX: usize = 20;
@@ -25,7 +25,8 @@ pub async fn has_default_password(database: &Database) -> Result<bool, DatabaseE
 /// # Errors
 /// When the database does not answer.
 pub async fn narrowed_permissions(database: &Database, allowed: &[Allowance]) -> Result<Vec<String>, DatabaseError> {
-    let in_use = "SELECT DISTINCT role, resource FROM permissions WHERE role IN (SELECT role FROM roles) ORDER BY role, resource";
+    let is_held = tables::is_held(database);
+    let in_use = format!("SELECT DISTINCT role, resource FROM permissions WHERE {is_held} ORDER BY role, resource");
     let mut sentences = Vec::new();
     for row in database.query(sql(in_use).of_any_size()).await? {
         let (role, resource) = (row.text("role")?, row.text("resource")?);

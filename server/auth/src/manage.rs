@@ -8,11 +8,11 @@ use tandem_common::settings::exceptions::Allowance;
 use tandem_common::telemetry::audit;
 use tandem_database::page::Page;
 use tandem_database::statement::md5;
-use tandem_database::{DatabaseError, Row, Statement, sql};
+use tandem_database::{Database, DatabaseError, Row, Statement, sql};
 
 use super::accounts::ADMIN;
 use super::subject::Subject;
-use super::{Auth, DEFAULT_USER, Denied, NAME_BYTES_MAX, is_default};
+use super::{Auth, DEFAULT_USER, Denied, NAME_BYTES_MAX, is_default, tables};
 
 /// A change that was not made.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -121,17 +121,17 @@ pub struct Filter<'a> {
 }
 
 /// Selects the users that are administrators.
-const ADMINS: &str =
-    "SELECT DISTINCT u.username FROM roles r JOIN users u ON u.username = r.username WHERE r.role = 'ROLE_ADMIN'";
+fn admins(database: &Database) -> String {
+    format!("SELECT DISTINCT u.username FROM {} WHERE r.role = '{ADMIN}'", tables::users_with_roles(database))
+}
 
 fn roles_of(user: &str) -> Statement {
     sql("DELETE FROM roles WHERE username = ?").bind(user)
 }
 
 /// Deletes the permissions of a role that nobody has.
-fn orphans_of(role: &str) -> Statement {
-    let is_held = "EXISTS (SELECT 1 FROM roles WHERE roles.role = permissions.role)";
-    sql(format!("DELETE FROM permissions WHERE role = ? AND NOT {is_held}")).bind(role)
+fn orphans_of(database: &Database, role: &str) -> Statement {
+    sql(format!("DELETE FROM permissions WHERE role = ? AND NOT {}", tables::is_held(database))).bind(role)
 }
 
 fn password_of(user: &str, hash: &str) -> Statement {
@@ -231,14 +231,14 @@ impl Auth {
             let (mut subjects, mut statements) = (Vec::new(), Vec::new());
             for name in names() {
                 // The database decides, because MySQL ignores the case of names when it deletes.
-                if self.finds(sql(format!("{ADMINS} AND u.username = ?")).bind(name)).await? {
+                if self.finds(sql(admins(&self.database)).and(" AND u.username = ?").bind(name)).await? {
                     return Err(ManageError::from(Refusal::AdminStays(name.to_owned())));
                 }
                 subjects.push(Subject::User(name.into()));
                 statements.extend([sql("DELETE FROM users WHERE username = ?").bind(name), roles_of(name)]);
                 for row in self.database.query(sql("SELECT role FROM roles WHERE username = ?").bind(name)).await? {
                     let role = row.text("role")?;
-                    statements.push(orphans_of(&role));
+                    statements.push(orphans_of(&self.database, &role));
                     subjects.push(Subject::Permissions(role));
                 }
             }
@@ -281,7 +281,7 @@ impl Auth {
     /// An unknown user beside an administrator, or no answer of the database.
     pub async fn reset_password(&self, name: &str, hash: &str) -> Result<(), ManageError> {
         let mut statements = vec![password_of(name, hash)];
-        if self.finds(sql(ADMINS)).await? {
+        if self.finds(sql(admins(&self.database))).await? {
             self.need_user(name).await?;
         } else if self.user_exists(name).await? {
             statements.push(sql("INSERT INTO roles (username, role) VALUES (?, ?)").bind(name).bind(ADMIN));
@@ -323,10 +323,10 @@ impl Auth {
                 sql(format!("{verb} FROM roles WHERE role = ?{of_user} AND {more}")).bind(role).bind_all(user)
             };
             // One statement, so that two administrators cannot remove each other. MySQL needs the derived table.
-            let others = format!(" OR EXISTS (SELECT 1 FROM ({ADMINS} AND u.username <> ?) admins)");
+            let others = format!(" OR EXISTS (SELECT 1 FROM ({} AND u.username <> ?) admins)", admins(&self.database));
             let is_allowed = format!("(role <> '{ADMIN}'{})", if user.is_some() { &*others } else { "" });
             let subject = user.map_or_else(|| Subject::Holders(role.into()), |user| Subject::User(user.into()));
-            let statements = vec![matched("DELETE", &is_allowed).bind_all(user), orphans_of(role)];
+            let statements = vec![matched("DELETE", &is_allowed).bind_all(user), orphans_of(&self.database, role)];
             self.accounts.write(vec![subject, Subject::Permissions(role.into())], statements).await?;
             match self.finds(matched("SELECT role", &format!("role = '{ADMIN}'"))).await? {
                 true => Err(Refusal::LastAdmin.into()),

@@ -22,8 +22,8 @@ impl Auth {
         };
         let inserting = statements.len() - 1;
         // Official nodes leave the roles of a deleted user behind.
-        statements
-            .push(sql(format!("DELETE FROM roles WHERE username IN (SELECT username {ADDED})")).bind(name).bind(hash));
+        let left_behind = sql(format!("DELETE FROM roles WHERE username = ? AND EXISTS (SELECT 1 {ADDED})"));
+        statements.push(left_behind.bind(name).bind(name).bind(hash));
         let grant = sql(format!("INSERT INTO roles (username, role) SELECT username, ? {ADDED}"));
         statements.extend(role.map(|role| grant.bind(role).bind(name).bind(hash)));
         match self.accounts.write(vec![Subject::User(name.into())], statements).await {

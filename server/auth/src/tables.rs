@@ -94,7 +94,8 @@ impl Parts {
             parts.roles.insert(role, Role::new(rows.iter().map(permission).collect::<Result<_, _>>()?));
         }
         for (role, holders) in &mut parts.holders {
-            let rows = database.query(sql(format!("{GRANTS} WHERE role = ?")).bind(&**role).of_any_size()).await?;
+            let of_role = sql(all_grants(database)).and(" WHERE role = ?").bind(&**role);
+            let rows = database.query(of_role.of_any_size()).await?;
             *holders = rows.iter().map(|row| row.text("username")).collect::<Result<_, _>>()?;
         }
         Ok(parts)
@@ -102,7 +103,23 @@ impl Parts {
 }
 
 const PERMISSIONS: &str = "SELECT resource, action FROM permissions WHERE role = ?";
-const GRANTS: &str = "SELECT u.username, role FROM users u JOIN roles r ON r.username = u.username";
+
+/// The tables `users u` and `roles r`, joined.
+pub(crate) fn users_with_roles(database: &Database) -> String {
+    let user = database.layout().collations.convert("u.username", "roles", "username");
+    format!("users u JOIN roles r ON r.username = {user}")
+}
+
+/// Selects each user with each of its roles.
+fn all_grants(database: &Database) -> String {
+    format!("SELECT u.username, role FROM {}", users_with_roles(database))
+}
+
+/// The condition that somebody has the role of a row in `permissions`.
+pub(crate) fn is_held(database: &Database) -> String {
+    let role = database.layout().collations.convert("roles.role", "permissions", "role");
+    format!("EXISTS (SELECT 1 FROM roles WHERE {role} = permissions.role)")
+}
 
 /// The subject in the other spellings that the tables have. A write to MySQL changes the rows of all of them.
 pub(crate) async fn stored_spellings(database: &Database, subject: &Subject) -> Result<Vec<Subject>, DatabaseError> {
@@ -137,7 +154,7 @@ async fn hashes(database: &Database, users: Option<&[&str]>) -> Result<Hashes, D
 }
 
 async fn grants(database: &Database, users: Option<&[&str]>) -> Result<Grants, DatabaseError> {
-    let rows = database.query(of_users(GRANTS, users, "")).await?;
+    let rows = database.query(of_users(&all_grants(database), users, "")).await?;
     let mut grants = grouped(&rows, "username", |row| row.text("role"))?;
     grants.values_mut().for_each(|roles| roles.sort_unstable());
     Ok(grants)
@@ -146,7 +163,8 @@ async fn grants(database: &Database, users: Option<&[&str]>) -> Result<Grants, D
 async fn held_roles(database: &Database, users: Option<&[&str]>) -> Result<ByName<Role>, DatabaseError> {
     let spelling = if may_ignore_case(database) { "HEX(role)" } else { "role" };
     let head = "SELECT held.role, resource, action FROM (SELECT min(role) AS role FROM roles u";
-    let tail = format!(" GROUP BY {spelling}) held JOIN permissions p ON p.role = held.role");
+    let held = database.layout().collations.convert("held.role", "permissions", "role");
+    let tail = format!(" GROUP BY {spelling}) held JOIN permissions p ON p.role = {held}");
     let rows = database.query(of_users(head, users, &tail)).await?;
     let permissions = grouped(&rows, "role", permission)?;
     Ok(permissions.into_iter().map(|(name, permissions)| (name, Role::new(permissions))).collect())

@@ -110,9 +110,12 @@ pub async fn all_details(database: &Database) -> Result<Vec<Detail>, DatabaseErr
     let counted = sql(format!("SELECT count(*) AS configs FROM config_info a WHERE {condition}")).bind_all(tenants);
     let counted = database.query_names(counted).await?;
     let configs = counted.first().map_or(Ok(0), |row| row.integer("configs"))?;
-    let rows = sql("SELECT n.tenant_id, tenant_name, tenant_desc, counted.configs FROM tenant_info n LEFT JOIN \
+    let id = database.layout().collations.convert("n.tenant_id", "config_info", "tenant_id");
+    let rows = sql(format!(
+        "SELECT n.tenant_id, tenant_name, tenant_desc, counted.configs FROM tenant_info n LEFT JOIN \
          (SELECT tenant_id, count(*) AS configs FROM config_info GROUP BY tenant_id) counted \
-         ON counted.tenant_id = n.tenant_id WHERE kp = ? ORDER BY n.tenant_id");
+         ON counted.tenant_id = {id} WHERE kp = ? ORDER BY n.tenant_id"
+    ));
     let rows = database.query_names(rows.bind(PRODUCT).of_any_size()).await?;
     std::iter::once(Ok(Detail { namespace: public("public", configs), namespace_desc: None }))
         .chain(rows.iter().map(created))
@@ -133,10 +136,10 @@ pub async fn detail(database: &Database, id: &str) -> Result<Option<Detail>, Dat
         }));
     }
     let rows = sql(
-        "SELECT tenant_id, tenant_name, tenant_desc, (SELECT count(*) FROM config_info WHERE config_info.tenant_id = \
-         tenant_info.tenant_id) AS configs FROM tenant_info WHERE kp = ? AND tenant_id = ?",
+        "SELECT tenant_id, tenant_name, tenant_desc, (SELECT count(*) FROM config_info WHERE config_info.tenant_id = ?) \
+         AS configs FROM tenant_info WHERE kp = ? AND tenant_id = ?",
     );
-    let rows = database.query(rows.bind(PRODUCT).bind(id)).await?;
+    let rows = database.query(rows.bind(id).bind(PRODUCT).bind(id)).await?;
     rows.first().map(created).transpose()
 }
 

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tandem_common::compat::{Behaviour, Version};
 use tandem_common::settings::Settings;
 
+use crate::collations::Collations;
 use crate::label_rule::{self, LabelRule};
 
 /// The column with the key of an encrypted content.
@@ -55,6 +56,8 @@ pub struct Layout {
     pub is_postgres: bool,
     /// Whether this program has created the tables.
     pub is_own: bool,
+    /// The collations of the text columns.
+    pub collations: Collations,
     /// The tables of [`KEYED`] that have the column.
     pub(crate) keyed: [bool; 4],
     /// Whether `tenant_info` has timestamps in place of milliseconds, as the official schema for PostgreSQL.
@@ -81,6 +84,7 @@ impl Layout {
         char_max: char::MAX,
         is_postgres: false,
         is_own: true,
+        collations: Collations(Vec::new()),
         keyed: [true, true, true, false],
         has_dated_namespaces: false,
         address_chars: 0,

@@ -26,12 +26,14 @@
 //! - [`transaction`]: what stands in the log
 //! - [`page`]: lists by pages
 //! - [`layout`]: what differs between the schemas of Nacos 1.4 to 3.x; [`label_rule`]: gray releases by labels in them
+//! - [`collations`]: comparisons between the text columns of different tables in MySQL
 //! - `dialect`: the text of a statement for each kind
 //! - [`tables`], [`refill`]: read and replace whole tables
 //! - `embedded`: the embedded database; `working_copy`: its file, with its `seal`
 //! - `sqlite`, `drivers`: open a SQLite file; run statements on it
 //! - [`servers`]: chooses a database server, and connects to it
 
+pub mod collations;
 mod dialect;
 mod drivers;
 mod embedded;

@@ -17,6 +17,7 @@ mod audit;
 mod backup;
 mod cleaning;
 mod clients;
+mod collations;
 mod compat;
 mod console;
 mod console_port;

@@ -189,13 +189,18 @@ impl Store {
         let (counts, tenants) = layout.configs_in(&namespace);
         // A part for each tenant, because SQLite builds a temporary table to search a list.
         let mut selects = vec![self.select(FORMAL, with_contents, &format!("{KEY} AND {counts}")); tenants.len()];
+        let mut apart = Vec::new();
         if layout.has_beta_tables {
-            selects.extend([self.select(BETA, with_contents, KEY), self.select(TAG, false, KEY)]);
+            let parts = if layout.collations.are_uniform(&[FORMAL, BETA, TAG]) { &mut selects } else { &mut apart };
+            parts.extend([self.select(BETA, with_contents, KEY), self.select(TAG, false, KEY)]);
         }
         let of_tenant = |tenant| [&*data_id, &group, tenant].into_iter().chain(tenants.iter().copied());
         let statement = sql(selects.join(" UNION ALL ")).bind_all(tenants.iter().copied().flat_map(of_tenant));
         let statement = (tenants.len()..selects.len()).fold(statement, |statement, _| of_key(statement, key));
         let mut rows = self.database.look_up(statement.of_any_size()).await?;
+        for select in apart {
+            rows.extend(self.database.look_up(of_key(sql(select), key).of_any_size()).await?);
+        }
         if layout.has_gray_table {
             let (condition, values) = self.any_spelling(key);
             let select = self.select(GRAY, false, &format!("{condition} ORDER BY gmt_modified"));

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::connection::{Connection, Failure};
+use crate::collations::{Collations, TextColumn};
 use crate::layout::{DATA_KEY, DefaultTenant, GRAY, GrayRule, KEYED, Layout, TWIN_USER};
 use crate::tables::{NAMES, is_time, own_rows};
 use crate::{DatabaseError, Statement, sql};
@@ -70,6 +71,7 @@ pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layo
         },
         is_postgres,
         is_own: has("tandem_schema"),
+        collations: collations(connection).await?,
         has_database_clock: false,
         has_gray_entries: ["publish_type", "gray_name", "ext_info"]
             .iter()
@@ -78,6 +80,26 @@ pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layo
         address_chars: usize::try_from(width).unwrap_or(0),
         keyed: KEYED.map(|table| charset(table, DATA_KEY).is_some()),
     }))
+}
+
+async fn collations(connection: &mut Connection) -> Result<Collations, Failure> {
+    if connection.is_postgres() {
+        return Ok(Collations(Vec::new()));
+    }
+    let selected = "table_name AS t, column_name AS c, character_set_name AS charset, collation_name AS sorting";
+    let mut found = Vec::new();
+    for row in connection.rows(&columns(false, selected).and(" AND collation_name IS NOT NULL")).await? {
+        let table = row.text("t")?;
+        if NAMES.contains(&&*table) {
+            found.push(TextColumn {
+                table,
+                name: row.text("c")?,
+                charset: row.text("charset")?,
+                collation: row.text("sorting")?,
+            });
+        }
+    }
+    Ok(Collations(found))
 }
 
 /// As [`recognise`], after creating the tables where there are none.
