@@ -88,6 +88,30 @@ pub(crate) async fn verify(
     Err(failures.join("; "))
 }
 
+/// Looks users up without their passwords, at the first server that responds for all of them. Returns the roles that the
+/// groups give to each user, or `None` for a user without an entry.
+pub(crate) async fn look_up(settings: &LdapSettings, names: &[&str]) -> Result<Vec<Option<Vec<String>>>, String> {
+    let mut failures = Vec::new();
+    for url in &settings.urls {
+        match look_up_at(settings, url, names).await {
+            Ok(found) => return Ok(found),
+            Err(why) => failures.push(format!("{url}: {why}")),
+        }
+    }
+    Err(failures.join("; "))
+}
+
+async fn look_up_at(settings: &LdapSettings, url: &Url, names: &[&str]) -> Result<Vec<Option<Vec<String>>>, String> {
+    let mut connection = in_time(settings, Connection::open(settings, url)).await?;
+    let mut found = Vec::new();
+    for name in names {
+        found.push(in_time(settings, connection.look_up(name)).await?);
+    }
+    // The result stands, even if the server has hung up.
+    let _ = timeout(REQUESTS_MAX, connection.ldap.unbind()).await;
+    Ok(found)
+}
+
 /// Tries a server as a login would, without a user.
 ///
 /// # Errors
@@ -199,9 +223,38 @@ impl<'a> Connection<'a> {
         Ok(entry.names.first().cloned().unwrap_or_else(|| folded(typed)))
     }
 
+    /// The first two entries with this name.
+    async fn named(&mut self, name: &str) -> Result<Vec<Entry>, String> {
+        self.users(&format!("({}={})", self.settings.attribute, ldap_escape(name))).await
+    }
+
+    /// The roles of the groups that list an entry. `name` stands in for the names that the account may not read.
+    async fn roles_of(&mut self, entry: &Entry, name: &str) -> Result<Vec<String>, String> {
+        let uids = if entry.names.is_empty() { &[name.to_owned()][..] } else { &entry.names };
+        let uids: String = uids.iter().map(|uid| format!("(memberUid={})", ldap_escape(uid))).collect();
+        let is_member = format!("(|(member={0})(uniqueMember={0}){uids})", ldap_escape(&entry.dn));
+        let mut roles = Vec::new();
+        for (role, group) in &self.settings.groups {
+            if self.is_found(group, &is_member).await? {
+                roles.push(role.clone());
+            }
+        }
+        Ok(roles)
+    }
+
+    /// The roles of a user. `None` unless exactly one entry has its name, which a login needs too.
+    async fn look_up(&mut self, name: &str) -> Result<Option<Vec<String>>, String> {
+        if name.trim().is_empty() {
+            return Ok(None);
+        }
+        match &self.named(name).await?[..] {
+            [entry] => Ok(Some(self.roles_of(entry, name).await?)),
+            _ => Ok(None),
+        }
+    }
+
     async fn verify(mut self, typed: &str, password: &str, login: &impl Login) -> Result<Verdict, String> {
-        let settings = self.settings;
-        let mut found = self.users(&format!("({}={})", settings.attribute, ldap_escape(typed))).await?;
+        let mut found = self.named(typed).await?;
         let entry = match (found.pop(), found.pop()) {
             (Some(entry), None) => entry,
             (Some(one), Some(other)) => {
@@ -214,13 +267,7 @@ impl<'a> Connection<'a> {
         }
         // Before the bind, because users may have no right to read entries and groups.
         let name = self.name_of(&entry, typed, login).await?;
-        let uids = if entry.names.is_empty() { std::slice::from_ref(&name) } else { &entry.names };
-        let uids: String = uids.iter().map(|uid| format!("(memberUid={})", ldap_escape(uid))).collect();
-        let is_member = format!("(|(member={0})(uniqueMember={0}){uids})", ldap_escape(&entry.dn));
-        let mut roles = Vec::new();
-        for (role, group) in &settings.groups {
-            roles.extend(self.is_found(group, &is_member).await?.then(|| role.clone()));
-        }
+        let roles = self.roles_of(&entry, &name).await?;
         let bound = self.ldap.simple_bind(&entry.dn, password).await.map_err(|error| format!("no bind: {error}"))?;
         // The verdict stands, even if the server has hung up.
         let _ = self.ldap.unbind().await;

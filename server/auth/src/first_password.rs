@@ -3,7 +3,6 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
-use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,13 +19,12 @@ use tracing::{info, warn};
 
 use super::accounts::ADMIN;
 use super::manage::{ManageError, Refusal};
-use super::passwords::{self, DEFAULT_HASH};
+use super::passwords::{self, DEFAULT_HASH, THIS_NODE};
 use super::subject::Subject;
 use super::{Auth, DEFAULT_USER};
 
 /// Time between two attempts to store it. The database may not take writes yet.
 const RETRY_PERIOD: Duration = Duration::from_millis(500);
-const THIS_NODE: Asker = Asker { address: IpAddr::V4(Ipv4Addr::LOCALHOST), is_member: true };
 
 /// The password that this node still has to store.
 #[derive(Default)]

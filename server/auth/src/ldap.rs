@@ -23,7 +23,7 @@ use super::subject::Subject;
 use super::{Auth, Denied, User};
 
 /// The beginning of the local name. Official nodes store such a user with the password `nacos`.
-const PREFIX: &str = "LDAP_";
+pub(crate) const PREFIX: &str = "LDAP_";
 /// How long a right password counts without the directory. Some clients send theirs with every request.
 const REMEMBERED: Duration = Duration::from_secs(10);
 /// Logins that ask the directory at a time, and how long a further one waits.
@@ -40,7 +40,7 @@ pub(crate) fn is_of_directory(name: &str) -> bool {
 
 #[derive(Debug)]
 pub(crate) struct Logins {
-    settings: LdapSettings,
+    pub(crate) settings: LdapSettings,
     asking: Arc<Budget>,
     /// The local name and the time of recent logins, by the digest of name and password.
     recent: Mutex<HashMap<[u8; 32], (String, Instant)>>,
@@ -67,7 +67,10 @@ impl Auth {
         }
         let (digest, asker) = (self.passwords.digest(name, password), credentials.asker);
         let recent = logins.recent.lock().get(&digest).filter(|(_, at)| at.elapsed() < REMEMBERED).cloned();
-        if let Some((local, _)) = recent.filter(|_| self.passwords.is_trusted(name, asker)) {
+        if let Some((local, _)) = recent
+            && self.passwords.is_trusted(name, asker)
+            && !self.accounts.in_memory(&local).is_some_and(|account| account.is_suspended())
+        {
             return self.user_of_directory(local).await;
         }
         // That check also slows guesses.
@@ -78,7 +81,11 @@ impl Auth {
         let Person { dn, name: known, roles } = logins.ask(name, password, Attempt { auth: self, asker }).await?;
         [name, &of_entry(&dn)].into_iter().for_each(|counted| self.passwords.accept(counted, asker));
         let local = self.local_user(&known, logins.settings.is_case_sensitive, asker).await?;
-        self.follow_groups(&logins.settings, &local, &roles).await?;
+        if let Some(account) = self.accounts.get(&local).await {
+            self.reinstate(&local, &account, asker).await?;
+        }
+        self.revoke_lost_groups(&logins.settings, &local, &roles).await?;
+        self.grant_groups(&local, &roles).await?;
         {
             let mut recent = logins.recent.lock();
             recent.retain(|_, (_, at)| at.elapsed() < REMEMBERED);
@@ -111,8 +118,7 @@ impl Auth {
         if local.chars().count() > NAME_CHARS_MAX {
             return Err(Denied::Failed(format!("a name has at most {} characters", NAME_CHARS_MAX - PREFIX.len())));
         }
-        let password = format!("{:032x}", rand::random::<u128>());
-        let hash = self.passwords.hash(&password, self.accounts.was_deleted(&local), asker).await?;
+        let hash = self.unknown_password(self.accounts.was_deleted(&local), asker).await?;
         if self.add_user(&local, &hash, None).await? {
             audit::done("user.create", &local);
             return Ok(local);
@@ -122,24 +128,59 @@ impl Auth {
         Ok(found.first().ok_or(Denied::UnknownUser)?.text("username")?.to_string())
     }
 
-    /// Grants and revokes the roles that belong to groups. Other roles of the user stay.
-    async fn follow_groups(&self, settings: &LdapSettings, user: &str, roles: &[String]) -> Result<(), DatabaseError> {
-        if settings.groups.is_empty() {
+    /// The hash of a random password. One that `replaces` a password ends the tokens of official members too.
+    pub(crate) async fn unknown_password(&self, replaces: bool, asker: Asker) -> Result<String, Denied> {
+        self.passwords.hash(&format!("{:032x}", rand::random::<u128>()), replaces, asker).await
+    }
+
+    /// Grants the `roles` of the user's groups.
+    async fn grant_groups(&self, user: &str, roles: &[String]) -> Result<(), DatabaseError> {
+        if roles.is_empty() {
             return Ok(());
         }
-        let held = self.database.query(sql("SELECT role FROM roles WHERE username = ?").bind(user)).await?;
-        let held = held.iter().map(|row| row.text("role")).collect::<Result<BTreeSet<_>, _>>()?;
-        for role in BTreeSet::from_iter(settings.groups.iter().map(|(role, _)| role)) {
-            let (action, text) = match (roles.contains(role), held.contains(role.as_str())) {
-                (true, false) => ("role.grant", "INSERT INTO roles (username, role) VALUES (?, ?)"),
-                (false, true) => ("role.revoke", "DELETE FROM roles WHERE username = ? AND role = ?"),
-                _ => continue,
-            };
-            match self.accounts.write(vec![Subject::User(user.into())], vec![sql(text).bind(user).bind(role)]).await {
-                Ok(_) => audit::done(action, format_args!("{role} of {user}, by its group")),
-                Err(DatabaseError::Duplicate(_)) => {}
-                Err(error) => return Err(error),
-            }
+        let held = self.held_roles(user).await?;
+        for role in BTreeSet::from_iter(roles).into_iter().filter(|role| !held.contains(role.as_str())) {
+            self.change_role("role.grant", "INSERT INTO roles (username, role) VALUES (?, ?)", user, role).await?;
+        }
+        Ok(())
+    }
+
+    /// Revokes the roles that belong to groups, except the `roles` of the user's groups. Other roles of the user stay.
+    pub(crate) async fn revoke_lost_groups(
+        &self,
+        settings: &LdapSettings,
+        user: &str,
+        roles: &[String],
+    ) -> Result<(), DatabaseError> {
+        let of_groups = settings.groups.iter().map(|(role, _)| role);
+        let lost: BTreeSet<_> = of_groups.filter(|role| !roles.contains(role)).collect();
+        if lost.is_empty() {
+            return Ok(());
+        }
+        let held = self.held_roles(user).await?;
+        for role in lost.into_iter().filter(|role| held.contains(role.as_str())) {
+            self.change_role("role.revoke", "DELETE FROM roles WHERE username = ? AND role = ?", user, role).await?;
+        }
+        Ok(())
+    }
+
+    async fn held_roles(&self, user: &str) -> Result<BTreeSet<Arc<str>>, DatabaseError> {
+        let rows = self.database.query(sql("SELECT role FROM roles WHERE username = ?").bind(user)).await?;
+        rows.iter().map(|row| row.text("role")).collect()
+    }
+
+    /// Runs a statement about a user and a role, and writes `action` to the audit log.
+    async fn change_role(
+        &self,
+        action: &'static str,
+        statement: &'static str,
+        user: &str,
+        role: &str,
+    ) -> Result<(), DatabaseError> {
+        match self.accounts.write(vec![Subject::User(user.into())], vec![sql(statement).bind(user).bind(role)]).await {
+            Ok(_) => audit::done(action, format_args!("{role} of {user}, by its group")),
+            Err(DatabaseError::Duplicate(_)) => {}
+            Err(error) => return Err(error),
         }
         Ok(())
     }

@@ -7,7 +7,7 @@
 //! - [`manage`]: changes and lists of users, roles and permissions; `new_user`: adds a user once
 //! - [`passwords`]: BCrypt hashes; `guesses`: slows wrong passwords
 //! - `first_password`: replaces the one that everybody knows
-//! - `ldap`: logins of the users of a [`directory`]
+//! - `ldap`: logins of the users of a [`directory`]; `recheck`: ends their access when it no longer has them
 //! - [`token`]: JSON Web Tokens; `verified`: those that were checked; [`sessions`]: when they end
 //! - [`resource`]: names of what is guarded, and the patterns of permissions; `expression`: those as official nodes read them
 //! - [`lockouts`]: users whom only official nodes let in
@@ -24,6 +24,7 @@ pub mod lockouts;
 pub mod manage;
 mod new_user;
 pub mod passwords;
+mod recheck;
 pub mod resource;
 mod role;
 pub mod sessions;

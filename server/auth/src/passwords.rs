@@ -4,6 +4,7 @@
 //! has it: a mark of three bytes, five bytes of seconds since the epoch, and eight random bytes.
 
 use std::collections::HashMap;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -26,6 +27,8 @@ const COST: u32 = 10;
 pub(crate) const DEFAULT_HASH: &str = tandem_database::tables::FIRST_PASSWORD;
 /// The text of [`Denied::Failed`] for a caller that has sent too many wrong passwords.
 pub const TOO_MANY_GUESSES: &str = "too many wrong passwords for this user from this address; try again later";
+/// The asker of the hashes that the node computes for itself.
+pub(crate) const THIS_NODE: Asker = Asker { address: IpAddr::V4(Ipv4Addr::LOCALHOST), is_member: true };
 const SALT_MARK: [u8; 3] = *b"Tdm";
 /// How long a login waits for a place among the computations.
 const PATIENCE: Duration = Duration::from_secs(20);

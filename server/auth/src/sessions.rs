@@ -5,6 +5,7 @@
 //! | of this program, sealed by the user's password | until the password changes, the user is deleted, or it logs out |
 //! | of an official node or an earlier release, without a seal | unless it was issued before the password changed |
 //! | without a seal, signed with a public key | for services and configurations alone, by the user's permissions |
+//! | of a user whom the LDAP directory no longer has | not at all |
 //!
 //! Applications often log in as the administrator. So that an upgrade logs none of them out, the last row gives an
 //! administrator all services and configurations while such tokens can be genuine: for one lifetime of a token after
@@ -112,6 +113,7 @@ impl Auth {
             (tokens.is_key_public, tokens.valid_seconds)
         };
         if claims.open && self.is_enabled.load(Ordering::Relaxed)
+            || account.is_suspended()
             || claims.sid.as_deref().is_some_and(|login| self.sessions.has_ended(login))
         {
             return Err(Denied::TokenExpired);

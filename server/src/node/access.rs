@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,9 @@ impl PasswordReset {
 
 impl Node {
     pub(super) fn start_access(&self) {
+        if self.settings.ldap.is_some() {
+            self.start_rechecks();
+        }
         let (this, mut listed) = (self.this.clone(), self.listed());
         self.tasks.keep("access", async move {
             loop {
@@ -44,6 +48,20 @@ impl Node {
                 node.audit().scope("reset-password", None, "", node.apply_password_reset()).await;
             }
         });
+    }
+
+    /// Compares the users with the directory, once they are read.
+    fn start_rechecks(&self) {
+        let place = Arc::clone(&self.auth);
+        let rechecks = async move {
+            loop {
+                match place.get() {
+                    Some(auth) => return auth.keep_rechecking().await,
+                    None => clock::next_tick(PERIOD).await,
+                }
+            }
+        };
+        self.tasks.keep("users of the directory", self.audit().scope("ldap", None, "", rechecks));
     }
 
     /// The tokens of official members have no seal.

@@ -82,6 +82,35 @@ fn roles_follow_groups_at_each_login_and_other_roles_stay() {
 }
 
 #[test]
+fn tokens_end_when_the_directory_loses_their_user_and_stay_void() {
+    let Some(mut slapd) = Slapd::start() else { return };
+    let roles = "-Dtandem.auth.ldap.roles=ROLE_ADMIN:cn=operators,dc=example,dc=org";
+    let mut node = standalone_with(flags(&slapd, &["-Dtandem.auth.ldap.recheck-secs=1", roles]));
+    let [admin, ann, bob] =
+        [Api::admin(&node), Api::log_in(&node, "ann", "ann-secret"), Api::log_in(&node, "bob", "bob-secret")];
+    admin.publish("", "app", "content");
+    admin.done("POST /v1/auth/roles", &[("username", "LDAP_ann"), ("role", "reader")]);
+    admin.done("POST /v1/auth/permissions", &[("role", "reader"), ("resource", ":*:*"), ("action", "r")]);
+    let [ann, bob] = [ann.token, bob.token];
+    let reads = |node: &Node, token: &str| Api { node, token: token.to_owned() }.read("", "app").is_some();
+
+    slapd.stop();
+    node.until("a search has failed", |node| node.log().contains("not compared with the LDAP directory"));
+    assert!(reads(&node, &ann) && reads(&node, &bob));
+
+    slapd.restart_with(|users| users.replace("uid=ann,", "uid=amy,").replace("uid: ann", "uid: amy"));
+    node.until("her token ends", |node| !reads(node, &ann));
+    assert_eq!(login(&node, "ann", "ann-secret"), "403");
+    assert!(reads(&node, &bob));
+
+    slapd.restart_with(|users| users.replace("memberUid: bob", "memberUid: eve"));
+    node.until("he loses the role of his group", |node| !reads(node, &bob));
+    node.start().until_ready();
+    let renewed = Api::log_in(&node, "ann", "ann-secret").token;
+    assert!(reads(&node, &renewed) && !reads(&node, &ann));
+}
+
+#[test]
 fn check_tries_the_directory_and_names_the_cause() {
     let Some(slapd) = Slapd::start() else { return };
     let tls = &*format!("{LDAP}url=ldaps://localhost:{}", slapd.ports[1]);

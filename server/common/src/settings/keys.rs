@@ -309,6 +309,10 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
     ),
     ("tandem.auth.ldap.verify", Honoured("verify that certificate [true]")),
     ("tandem.auth.ldap.roles", Honoured("roles for the members of groups, as ROLE:DN;ROLE:DN")),
+    (
+        "tandem.auth.ldap.recheck-secs",
+        Honoured("time between two checks that the directory still has the users, from 1 to 86400 [30]"),
+    ),
     ("nacos.istio.mcp.server.enabled", Honoured("serve all services to Istio, as ServiceEntry over ADS [false]")),
     ("nacos.extension.naming.istio.enabled", Honoured("false keeps that port closed [true]")),
     ("nacos.istio.mcp.server.port", Honoured("port for Istio [18848]")),

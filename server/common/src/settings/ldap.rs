@@ -8,6 +8,7 @@ use tandem_text::spelling::is_same_key;
 use url::Url;
 
 use super::layers::{Layers, SettingsError};
+use super::read::number;
 use crate::key_files::KeyFile;
 
 /// The beginning of the official keys.
@@ -47,6 +48,8 @@ pub struct LdapSettings {
     pub verifies: bool,
     /// `roles`: pairs of a role and the DN of a group whose members get it.
     pub groups: Vec<(String, String)>,
+    /// `recheck-secs`: the pause between two checks that the directory still has the users.
+    pub recheck_period: Duration,
 }
 
 impl fmt::Debug for LdapSettings {
@@ -107,6 +110,7 @@ pub(super) fn read(layers: &Layers) -> Result<Option<LdapSettings>, SettingsErro
         issuers,
         verifies: layers.switch(&own("verify"), true)?,
         groups: layers.parsed(&own("roles"), Vec::new(), &right, groups)?,
+        recheck_period: Duration::from_secs(number(layers, &own("recheck-secs"), 30, 1, 86_400)?),
     }))
 }
 
