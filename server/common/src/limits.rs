@@ -33,6 +33,8 @@ pub(crate) const CONNECTIONS_MAX: u64 = 1_000_000;
 pub(crate) const CONNECTIONS_KEY: &str = "tandem.max-connections";
 /// The setting for [`Limits::subscriber_bytes`], and for [`Limits::poll_bytes`] as well.
 pub const SUBSCRIPTIONS_KEY: &str = "tandem.max-subscription-memory";
+/// The setting for [`Limits::instance_bytes`].
+pub const INSTANCES_KEY: &str = "tandem.max-instance-memory";
 
 /// Limits of one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,6 +93,8 @@ pub struct Limits {
     pub lists_per_push: usize,
     /// Bytes that subscribers take in memory, over all hosts that ask for pushes.
     pub subscriber_bytes: Shares,
+    /// Bytes that the instances of the whole cluster take in the memory of this node. Only clients are refused beyond it.
+    pub instance_bytes: usize,
     /// Bytes of contents of configurations in memory, a quarter of it beside an embedded database. Further ones are
     /// read from the database when they are asked for.
     pub config_bytes: usize,
@@ -128,6 +132,7 @@ impl Default for Limits {
             unanswered_pushes: 200,
             lists_per_push: 256,
             subscriber_bytes: Shares { all: 128 * MIB, reserved: 0 },
+            instance_bytes: 128 * MIB,
             config_bytes: 256 * MIB,
             poll_bytes: Shares { all: 128 * MIB, reserved: 0 },
             label_bytes: 256,
@@ -136,8 +141,8 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The limits for a process with this much memory. Connections may take a quarter of it, and subscribers and listeners an
-    /// eighth each. None is below its default.
+    /// The limits for a process with this much memory. Instances may take half of it, connections a quarter, and
+    /// subscribers and listeners an eighth each. None is below its default.
     pub(crate) fn fitting(memory_bytes: u64) -> Self {
         /// An idle gRPC connection takes about 26 KiB.
         const CONNECTION_BYTES: u64 = 32 * 1024;
@@ -150,6 +155,7 @@ impl Limits {
         ] {
             shares.all = shares.all.max(usize::try_from(fitting).unwrap_or(usize::MAX));
         }
+        limits.instance_bytes = limits.instance_bytes.max(usize::try_from(memory_bytes / 2).unwrap_or(usize::MAX));
         limits
     }
 
@@ -218,6 +224,7 @@ mod tests {
             (limits.connections.all, limits.subscriber_bytes.all / MIB, limits.poll_bytes.all / MIB)
         };
         assert_eq!(Limits::fitting(0), Limits::default());
+        assert_eq!(Limits::fitting(GIB).instance_bytes, 512 * MIB);
         assert_eq!(of(GIB, 1024).0, 683);
         assert_eq!(of(GIB, u64::MAX), (16_384, 128, 128));
         assert_eq!(of(8 * GIB, u64::MAX), (65_536, 1024, 1024));

@@ -136,8 +136,9 @@ impl NamingService {
         }
         let patch = |registry: &Registry, consistency: &Consistency| {
             instances::patch(registry, consistency, id, key, |instance| {
+                let former_bytes = instance.memory_bytes();
                 edit.apply(instance);
-                Ok(())
+                self.admit_growth(instance.memory_bytes().saturating_sub(former_bytes))
             })
         };
         let Parts { registry, consistency, .. } = &self.parts;
@@ -194,6 +195,9 @@ impl NamingService {
             }
             None => self.registered(id, &[]).into_iter().filter(is_layered).collect(),
         };
+        if action == Action::Update {
+            self.admit_added_metadata(given, meant.len())?;
+        }
         let (mut layered, others): (Vec<_>, Vec<_>) = meant.into_iter().partition(is_layered);
         let targets = targets.filter(|_| layered.is_empty()).unwrap_or(Targets::Instances(others));
         if !layered.is_empty() && !named.is_empty() {

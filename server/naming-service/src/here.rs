@@ -19,8 +19,9 @@ impl NamingService {
     /// Registers an instance or replaces its record.
     ///
     /// # Errors
-    /// When the instance is invalid, or the group does not commit it.
+    /// When the instance is invalid or finds no memory, or the group does not commit it.
     pub async fn register_here(&self, id: &ServiceId, instance: Instance) -> Result<(), NamingError> {
+        self.admit_record(id, std::slice::from_ref(&instance))?;
         let Parts { registry, consistency, .. } = &self.parts;
         if instance.ephemeral {
             return instances::register(registry, consistency, id, instance);

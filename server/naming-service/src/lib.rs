@@ -6,6 +6,7 @@
 //! - `route`: where a write is applied; [`write`](mod@write): writes that go there, for adapters that have parsed their request
 //! - [`rules`]: whether a request follows Nacos 1.4 or 2.x; `validator`: what it may then register
 //! - `registrations`: the writes of gRPC, `/v2` and `/v3`
+//! - `memory_limit`: refuses the instances of clients when their memory is used up
 //! - `addresses`: which instance an HTTP client means
 //! - [`sessions`]: connections of clients, with their instances
 //! - [`overrides`]: an operator's changes to instances
@@ -23,6 +24,7 @@ mod cleaner;
 pub mod edits;
 pub mod forward;
 mod here;
+mod memory_limit;
 pub mod overrides;
 pub mod permitted;
 mod registrations;
@@ -77,6 +79,8 @@ pub struct NamingService {
     compat: Compat,
     /// Maximum bytes by which one request lets the records of a service grow.
     growth_max: usize,
+    /// Maximum bytes of all instances.
+    instance_bytes_max: usize,
     group: OnceLock<Arc<dyn LocalReplica>>,
     overriding: OnceLock<Arc<dyn Overriding>>,
 }
@@ -86,6 +90,7 @@ impl NamingService {
     pub fn new(settings: &Settings, parts: Parts) -> Self {
         let (is_standalone, context_path) = (settings.standalone, settings.context_path.clone());
         let compat = settings.compat.clone();
+        let instance_bytes_max = settings.limits.instance_bytes;
         let (growth_max, settings) = (settings.limits.client_body_bytes, settings.naming.clone());
         NamingService {
             parts,
@@ -94,6 +99,7 @@ impl NamingService {
             settings,
             compat,
             growth_max,
+            instance_bytes_max,
             group: OnceLock::new(),
             overriding: OnceLock::new(),
         }

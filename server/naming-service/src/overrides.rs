@@ -54,6 +54,7 @@ impl NamingService {
     /// When the weight is invalid, a member could not hold the change, or the Raft group does not commit it.
     pub async fn patch(&self, id: &ServiceId, key: &InstanceKey, patch: Patch) -> Result<(), Rejection> {
         self.check_weight(patch.weight)?;
+        self.admit_override(id, key, patch.metadata.as_ref())?;
         self.change(id, std::slice::from_ref(key), &|changes| patch.apply(changes)).await
     }
 
@@ -66,6 +67,7 @@ impl NamingService {
         patch: Patch,
     ) -> Result<(), Rejection> {
         self.check_weight(patch.weight)?;
+        self.admit_override(id, key, patch.metadata.as_ref())?;
         let registered = self.registered_values(id, key);
         let (weight, enabled) = registered.ok_or_else(|| NamingError::illegal("instance not found"))?;
         let mut handed_back = Vec::new();
@@ -138,6 +140,9 @@ impl NamingService {
         if bytes.saturating_mul(count) > BATCH_BYTES_MAX {
             let message = format!("{bytes} bytes of metadata for {count} instances are too much for one request");
             return Err(NamingError::illegal(message).into());
+        }
+        if action == Action::Update {
+            self.admit_added_metadata(given, count)?;
         }
         let edit = |OverrideRecord { metadata, .. }: &mut OverrideRecord| match action {
             Action::Update => metadata.add(given),

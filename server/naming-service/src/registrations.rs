@@ -32,6 +32,10 @@ impl NamingService {
         let Some(last) = given.last() else { return Ok(()) };
         let Parts { registry, consistency, .. } = &self.parts;
         self.started().await?;
+        // The session of a connection has admitted its instances.
+        if last.connection().is_none() {
+            self.admit_record(id, given)?;
+        }
         let rules = self.rules();
         match self.route(&rules, id, last, last.ephemeral) {
             owner if !self.takes_typed(&rules, owner.as_deref()) => {

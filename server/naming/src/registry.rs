@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use hashbrown::HashTable;
 use indexmap::IndexMap;
@@ -12,6 +13,7 @@ use tandem_common::name_index::Search;
 use tokio::sync::watch;
 
 use super::changes::{Announcer, Change, Changes};
+use super::model::memory::bytes_of_overrides;
 use super::model::removals::Absent;
 use super::model::{Instance, InstanceKey, Override, Overrides, Service, ServiceId, ServiceState};
 use super::read::selection::{Selected, Selection, Selections};
@@ -38,6 +40,7 @@ pub struct Registry {
     names: watch::Sender<u64>,
     selections: Selections,
     stamps: Arc<Stamps>,
+    instance_bytes: AtomicUsize,
 }
 
 /// Every service twice: in order for lists, and by identity for everything else.
@@ -100,10 +103,12 @@ impl Registry {
     /// Replaces the operator's changes to the instances of a service.
     pub fn set_overrides(&self, id: &ServiceId, overrides: Overrides) {
         let overrides = (!overrides.is_empty()).then(|| Arc::new(overrides));
-        match &overrides {
+        self.instance_bytes.fetch_add(overrides.as_deref().map_or(0, bytes_of_overrides), Ordering::Relaxed);
+        let former = match &overrides {
             Some(overrides) => self.overrides.lock().insert(id.clone(), Arc::clone(overrides)),
             None => self.overrides.lock().remove(id),
         };
+        self.instance_bytes.fetch_sub(former.as_deref().map_or(0, bytes_of_overrides), Ordering::Relaxed);
         if let Some(service) = self.get(id) {
             self.update(&service, |state| {
                 let persistent = state.overrides != overrides;
@@ -123,10 +128,12 @@ impl Registry {
             state.iter_mut().for_each(|(_, state)| state.overrides = None);
             let mut all = self.overrides.lock();
             let of_service = Arc::make_mut(all.entry(id.clone()).or_default());
-            match changes {
+            self.instance_bytes.fetch_add(changes.as_ref().map_or(0, |it| it.memory_bytes(address)), Ordering::Relaxed);
+            let former = match changes {
                 Some(changes) => of_service.insert(address.clone(), changes),
                 None => of_service.swap_remove(address),
             };
+            self.instance_bytes.fetch_sub(former.map_or(0, |it| it.memory_bytes(address)), Ordering::Relaxed);
             if of_service.is_empty() {
                 all.remove(id);
             }
@@ -179,6 +186,12 @@ impl Registry {
         self.table.read().by_id.len()
     }
 
+    /// The [estimated](super::model::memory) bytes of all instances, wherever they were registered, and of an operator's
+    /// changes to them.
+    pub fn instance_bytes(&self) -> usize {
+        self.instance_bytes.load(Ordering::Relaxed)
+    }
+
     /// Whether there are no services.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -194,13 +207,21 @@ impl Registry {
         let create = || {
             let removals = self.absent.lock().take(id);
             let state = ServiceState { removals, overrides: self.overrides(id), ..new() };
-            let service = Arc::new(Service::new(id.clone(), state));
+            let service = self.counted_service(id, state);
             self.note_new_names();
             namespaces.entry(id.namespace.clone()).or_default().insert(id.name.clone(), Arc::clone(&service));
             service
         };
         let entry = by_id.entry(id.kept_hash(), |service| service.id() == id, |service| service.id().kept_hash());
         Arc::clone(entry.or_insert_with(create).get())
+    }
+
+    /// Makes a service, and counts the instances that it has from the start.
+    fn counted_service(&self, id: &ServiceId, state: ServiceState) -> Arc<Service> {
+        let bytes = state.memory_bytes();
+        let service = Arc::new(Service::new(id.clone(), state));
+        service.count_bytes(bytes, &self.instance_bytes);
+        service
     }
 
     /// Changes a service, after creating it if needed, and announces the change that the closure returns. Use it for
@@ -245,6 +266,9 @@ impl Registry {
     fn note_change(&self, service: &Service, state: &ServiceState, what: Change) {
         if what != Change::default() {
             service.forget_view(what.is_health_alone());
+        }
+        if !service.is_removed() {
+            service.count_bytes(state.memory_bytes(), &self.instance_bytes);
         }
         if service.note_filling(state) {
             self.selections.forget();
@@ -321,6 +345,7 @@ impl Registry {
                 return None;
             }
             service.mark_removed();
+            service.count_bytes(0, &self.instance_bytes);
             self.note_new_names();
             self.absent.lock().keep(id, state.removals.clone(), now_ms());
             namespace.remove(&id.name);
@@ -333,7 +358,7 @@ impl Registry {
                 connected.held().for_each(|key| next.ensure_cluster(&key.cluster));
                 next.ephemeral.connected_mut().clone_from(connected);
                 (next.had_later_client, change.ephemeral_peer) = (true, true);
-                let next = Arc::new(Service::new(id.clone(), next));
+                let next = self.counted_service(id, next);
                 namespace.insert(id.name.clone(), Arc::clone(&next));
                 by_id.insert_unique(id.kept_hash(), next, |service| service.id().kept_hash());
             }

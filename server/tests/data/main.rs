@@ -30,6 +30,7 @@ mod gray;
 mod health;
 mod health_checks;
 mod https;
+mod instance_memory;
 mod istio;
 mod joining;
 mod later;

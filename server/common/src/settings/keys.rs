@@ -112,6 +112,12 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
             "memory for subscriptions of services, and as much for listeners of configurations, such as 512MB; by default an eighth of the memory, and at least 128MB",
         ),
     ),
+    (
+        "tandem.max-instance-memory",
+        Honoured(
+            "memory for the instances of the whole cluster, such as 2GB; by default half of the memory, and at least 128MB",
+        ),
+    ),
     ("nacos.core.member.fail-access-cnt", Honoured("failed reports after which a member is DOWN [3]")),
     ("nacos.core.address-server.retry", Honoured("attempts to reach the address server at start-up [5]")),
     ("address.server.domain", Honoured("host of the address server")),

@@ -18,7 +18,7 @@ use super::{
     NamingSettings, Note, RaftSettings, Settings, auth, compat, console_port, environment, exceptions, https, istio,
     ldap, notes, peer_tls, self_ip, storage, tls,
 };
-use crate::limits::{CONNECTIONS_KEY, CONNECTIONS_MAX, Limits, SUBSCRIPTIONS_KEY};
+use crate::limits::{CONNECTIONS_KEY, CONNECTIONS_MAX, INSTANCES_KEY, Limits, SUBSCRIPTIONS_KEY};
 use crate::memory;
 use crate::telemetry::audit::AuditLog;
 
@@ -345,6 +345,7 @@ fn limits(layers: &Layers) -> Result<Limits, SettingsError> {
     let size = |text: &str| data_size(text).filter(|bytes| (1 << 20..=1 << 40).contains(&(*bytes as u64)));
     let bytes = layers.parsed(SUBSCRIPTIONS_KEY, limits.subscriber_bytes.all, "a size from 1MB to 1024GB", size)?;
     (limits.subscriber_bytes.all, limits.poll_bytes.all) = (bytes, bytes);
+    limits.instance_bytes = layers.parsed(INSTANCES_KEY, limits.instance_bytes, "a size from 1MB to 1024GB", size)?;
     Ok(limits)
 }
 

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use smol_str::SmolStr;
 use tandem_common::tasks;
 use tandem_naming::clients::{Clients, Registrations};
-use tandem_naming::model::{Instance, InstanceId, InstanceKey, ServiceId};
+use tandem_naming::model::{Instance, InstanceId, InstanceKey, ServiceId, memory};
 use tokio::time::Instant;
 
 use super::stand_in::Addresses;
@@ -83,13 +83,20 @@ impl Session {
     /// Replaces the instances of the connection in a service.
     ///
     /// # Errors
-    /// When one of them is invalid. Nothing changes then.
+    /// When one of them is invalid, or they find no memory. Nothing changes then.
     pub async fn register(&self, id: ServiceId, given: Vec<Instance>) -> Result<(), Rejection> {
         let admitted = |one| self.sessions.naming.check_registration(&id, asked(one, true), &self.id);
         let mut instances = given.into_iter().map(admitted).collect::<Result<Vec<_>, _>>()?;
+        self.sessions.naming.admit_publication(&id, &instances, self.published_bytes(&id))?;
         let id = self.clients().share(id, &mut instances);
         self.publish(id, rules::by_address(instances)?.into(), None).await;
         Ok(())
+    }
+
+    /// The estimated bytes of the instances of the connection in a service.
+    fn published_bytes(&self, id: &ServiceId) -> usize {
+        let state = self.state.lock();
+        state.published.get(id).into_iter().flatten().map(|given| memory::bytes_of(&**given)).sum()
     }
 
     /// Removes the instances of the connection in a service, whichever one the client has `named`.

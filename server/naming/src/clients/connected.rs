@@ -25,7 +25,7 @@ use tandem_common::flaw::{Flaw, is_broken};
 
 use super::publication::{Publication, Registrations};
 use crate::model::origin::REGISTRATIONS_MAX;
-use crate::model::{Instance, InstanceKey};
+use crate::model::{Instance, InstanceKey, memory};
 
 /// A connection has two whole ticks to answer.
 const DOUBT_TICKS: u8 = 3;
@@ -38,6 +38,8 @@ pub(crate) struct Connected {
     addresses: IndexMap<InstanceKey, Address>,
     /// Number of addresses with a record.
     listed: usize,
+    /// The estimated bytes of all registrations, listed or hidden.
+    bytes: usize,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -85,6 +87,10 @@ impl Connected {
         self.listed == 0
     }
 
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// The addresses at which a connection has a registration, listed or hidden.
     pub(crate) fn held(&self) -> impl Iterator<Item = &InstanceKey> {
         let is_held = |address: &Address| address.claims.iter().any(|claim| claim.held.is_some());
@@ -114,12 +120,15 @@ impl Connected {
             let address = self.addresses.entry(key.clone()).or_default();
             let former = address.claims.iter().position(|claim| claim.of.connection == publication.connection);
             let former = former.map(|position| address.claims.swap_remove(position));
+            self.bytes -= former.as_ref().map_or(0, Claim::memory_bytes);
             let doubted = match former.filter(|former| former.held.is_some()) {
                 Some(former) => former.doubted,
                 None => (address.latest() > Some(publication.confirmed)).then_some(DOUBT_TICKS),
             };
+            let claim = Claim { of: Arc::clone(publication), held: held.cloned(), is_silent, doubted };
+            self.bytes += claim.memory_bytes();
             address.claims.reserve_exact(1);
-            address.claims.push(Claim { of: Arc::clone(publication), held: held.cloned(), is_silent, doubted });
+            address.claims.push(claim);
             self.judge(&key, effects);
         }
     }
@@ -129,7 +138,7 @@ impl Connected {
         for (key, _) in publication.addresses() {
             let Some(Address { claims, .. }) = self.addresses.get_mut(&key) else { continue };
             if let Some(position) = claims.iter().position(|claim| Arc::ptr_eq(&claim.of, publication)) {
-                claims.swap_remove(position);
+                self.bytes -= claims.swap_remove(position).memory_bytes();
                 self.judge(&key, effects);
             }
         }
@@ -179,6 +188,10 @@ impl Connected {
 }
 
 impl Claim {
+    fn memory_bytes(&self) -> usize {
+        self.held.as_deref().map_or(0, memory::bytes_of)
+    }
+
     fn rank(&self) -> (bool, Reverse<i64>, &SmolStr) {
         (self.is_silent, Reverse(self.of.at), &self.of.connection)
     }

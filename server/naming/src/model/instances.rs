@@ -31,6 +31,8 @@ static LISTS: AtomicU64 = AtomicU64::new(1);
 pub struct Instances {
     records: IndexSet<Record>,
     digest: Digest,
+    /// The sum of [`Instance::memory_bytes`] of all records.
+    bytes: usize,
     /// The last changes, oldest first.
     changes: VecDeque<Replacement>,
     /// The number of the next change.
@@ -98,6 +100,7 @@ impl Default for Instances {
         Instances {
             records: IndexSet::new(),
             digest: Digest::default(),
+            bytes: 0,
             changes: VecDeque::new(),
             next: LISTS.fetch_add(1, Ordering::Relaxed) << 32,
             checksum: OnceLock::new(),
@@ -156,6 +159,11 @@ impl Instances {
     /// Number of instances.
     pub fn len(&self) -> usize {
         self.records.len()
+    }
+
+    /// The estimated bytes of the list, and of the instances of connected clients beside it.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.bytes + self.connected().map_or(0, Connected::memory_bytes)
     }
 
     /// Whether there are no instances.
@@ -244,7 +252,9 @@ impl Instances {
             self.records.reserve_exact(self.len() / 4 + 1);
         }
         let fingerprint = Fingerprint::of(&instance);
+        self.bytes += instance.memory_bytes();
         let (position, before) = self.records.replace_full(Record { instance, fingerprint });
+        self.bytes -= before.as_ref().map_or(0, |record| record.instance.memory_bytes());
         self.replaced(before.map(|record| record.fingerprint), Some(fingerprint), position);
     }
 
@@ -267,7 +277,9 @@ impl Instances {
     /// Changes an instance, but not its identity. `None` if there is none with this key.
     pub fn change<R>(&mut self, key: &InstanceKey, change: impl FnOnce(&mut Instance) -> R) -> Option<R> {
         let (position, record) = self.records.get_full_mut2(key)?;
+        self.bytes -= record.instance.memory_bytes();
         let result = change(&mut record.instance);
+        self.bytes += record.instance.memory_bytes();
         self.changed(position);
         Some(result)
     }
@@ -292,7 +304,9 @@ impl Instances {
     pub fn change_all(&mut self, mut change: impl FnMut(&mut Instance)) {
         for position in 0..self.len() {
             if let Some(record) = self.records.get_index_mut2(position) {
+                self.bytes -= record.instance.memory_bytes();
                 change(&mut record.instance);
+                self.bytes += record.instance.memory_bytes();
             }
             self.changed(position);
         }
@@ -301,6 +315,7 @@ impl Instances {
     /// Removes an instance. The others keep their order.
     pub fn shift_remove(&mut self, key: &InstanceKey) -> Option<Instance> {
         let (position, removed) = self.records.shift_remove_full(key)?;
+        self.bytes -= removed.instance.memory_bytes();
         self.replaced(Some(removed.fingerprint), None, position);
         Some(removed.instance)
     }
@@ -321,6 +336,7 @@ impl Instances {
             let stays = stays(*fingerprint, instance);
             if !stays {
                 gone.push(*fingerprint);
+                self.bytes -= instance.memory_bytes();
             }
             stays
         });
@@ -401,6 +417,7 @@ mod tests {
                 prop_assert_eq!(fingerprint, Fingerprint::of(instance));
             }
             prop_assert_eq!(list.digest(), fingerprints(&list).into_iter().collect::<Digest>());
+            prop_assert_eq!(list.memory_bytes(), crate::model::memory::bytes_of(list.values()));
             prop_assert_eq!(list.checksum(), checksum::of(list.values()).to_string());
             let Some(difference) = list.since(seen.0) else {
                 prop_assert!(list.next_change() - seen.0 > CHANGES_MIN as u64);

@@ -7,6 +7,7 @@
 //! - `instances`: a list of instances, which knows what changed
 //! - [`fingerprint`], [`checksum`]: equality of records and lists, for Tandem and for official nodes
 //! - `removals`: instances that were removed lately, so that an older list does not restore them
+//! - [`memory`]: estimates of the memory that instances take
 //! - [`validate`]: valid names, addresses and weights
 //! - [`metadata`], [`selector`], [`health_checker`]: their texts in requests
 
@@ -15,6 +16,7 @@ pub mod fingerprint;
 pub mod health_checker;
 mod instance;
 mod instances;
+pub mod memory;
 pub mod metadata;
 pub mod origin;
 mod overrides;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use indexmap::IndexMap;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -29,6 +29,8 @@ pub struct Service {
     removed: AtomicBool,
     /// Whether it has an instance. Set under the lock.
     filled: AtomicBool,
+    /// Its part of the registry's count of bytes. Set under the lock.
+    counted_bytes: AtomicUsize,
     /// The forms for readers, built on demand after a change. Cleared and filled under the lock.
     forms: Mutex<Forms>,
     /// The checksum that lists show while it is older than the state. Official Nacos computes it when lists or settings
@@ -63,6 +65,7 @@ impl Service {
         Service {
             id,
             filled: AtomicBool::new(state.is_filled()),
+            counted_bytes: AtomicUsize::new(0),
             state: RwLock::new(state),
             removed: AtomicBool::new(false),
             forms: Mutex::default(),
@@ -103,6 +106,21 @@ impl Service {
     pub(crate) fn note_filling(&self, state: &ServiceState) -> bool {
         let is_filled = state.is_filled();
         is_filled != self.is_filled() && is_filled != self.filled.swap(is_filled, Ordering::SeqCst)
+    }
+
+    /// Makes `bytes` the part of this service in a `total`. Call this under the lock of the state.
+    pub(crate) fn count_bytes(&self, bytes: usize, total: &AtomicUsize) {
+        let former = self.counted_bytes.load(Ordering::Relaxed);
+        // Most changes are heartbeats, which must not contend for the total.
+        if former == bytes {
+            return;
+        }
+        self.counted_bytes.store(bytes, Ordering::Relaxed);
+        if bytes > former {
+            total.fetch_add(bytes - former, Ordering::Relaxed);
+        } else {
+            total.fetch_sub(former - bytes, Ordering::Relaxed);
+        }
     }
 
     /// Drops the view after a change. The shown checksum stays if only the health of an instance changed.
