@@ -206,12 +206,26 @@ fn is_open(node: &Node, route: &Route, request: &Request) -> bool {
 
 /// The side whose switch guards a route. Either switch guards users and their rights.
 fn side(route: &Route) -> Option<OperatorSide> {
-    match route.path.split('/').nth(2) {
-        _ if route.family == Family::Console => Some(OperatorSide::Console),
+    if route.family == Family::Console { Some(OperatorSide::Console) } else { side_of_path(route.path) }
+}
+
+fn side_of_path(path: &str) -> Option<OperatorSide> {
+    match path.split('/').nth(2) {
         Some("auth") => None,
         Some("console") => Some(OperatorSide::Console),
         _ => Some(OperatorSide::Api),
     }
+}
+
+/// Whether a request may see what needs a login, at a route that everybody may call.
+pub(super) async fn passes_login(node: &Node, request: &Request) -> bool {
+    if request.user.is_some() || !node.needs_login_at(side_of_path(&request.path)) {
+        return true;
+    }
+    if node.callers.may_be_member(request.peer) && has_secret(node, request) {
+        return true;
+    }
+    user(node, request).await.is_ok_and(|user| user.exists())
 }
 
 /// Name and password in the header `Authorization` with the scheme `Basic`.

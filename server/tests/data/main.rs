@@ -47,6 +47,7 @@ mod migrate;
 mod moving;
 mod nacos2;
 mod named_targets;
+mod namespaces;
 mod node;
 mod operations;
 mod operators;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tandem_auth::resource;
 use tandem_common::java;
 
-use crate::console::namespaces::{self, Namespace};
+use crate::console::namespaces::{self, Detail, Namespace};
 use crate::http::guard::{self, Resource};
 use crate::http::request::Request;
 use crate::http::response::{ApiError, Response};
@@ -50,7 +50,7 @@ pub(in crate::http) fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> An
             let id = params.spring_required("namespaceId")?;
             let id = if java::is_blank(id) { "" } else { id };
             let mut shown = namespaces::detail(database, id).await?.ok_or_else(|| ApiError::internal(ABSENT))?;
-            count_readable(node, request, [&mut shown.namespace]).await;
+            keep_readable(node, request, std::slice::from_mut(&mut shown)).await;
             return Response::json(&shown);
         }
         if params.get("checkNamespaceIdExist") == Some("true") {
@@ -63,12 +63,16 @@ pub(in crate::http) fn read<'a>(node: &'a Arc<Node>, request: &'a Request) -> An
     })
 }
 
+/// As [`count_readable`], and removes the descriptions for a caller without a login.
+pub(in crate::http) async fn keep_readable(node: &Node, request: &Request, details: &mut [Detail]) {
+    count_readable(node, request, details.iter_mut().map(|it| &mut it.namespace).collect::<Vec<_>>()).await;
+    if !guard::passes_login(node, request).await {
+        details.iter_mut().for_each(|detail| detail.namespace_desc = None);
+    }
+}
+
 /// As at official nodes, everybody gets the names of namespaces. Their counts show only what the caller may read.
-pub(in crate::http) async fn count_readable<'a>(
-    node: &Node,
-    request: &Request,
-    namespaces: impl IntoIterator<Item = &'a mut Namespace>,
-) {
+async fn count_readable<'a>(node: &Node, request: &Request, namespaces: impl IntoIterator<Item = &'a mut Namespace>) {
     if !node.needs_login() {
         return;
     }

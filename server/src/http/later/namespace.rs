@@ -6,7 +6,7 @@ use tandem_database::layout::PUBLIC;
 use super::call::Call;
 use super::envelope::{Code, Failure, Outcome, PARAMETER_MISSING, ok};
 use crate::console::namespaces::{self, Detail, ID_CHARS_MAX, Namespace};
-use crate::http::api::namespaces::count_readable;
+use crate::http::api::namespaces::keep_readable;
 use crate::http::guard::Resource;
 use crate::http::routes::Route;
 
@@ -48,7 +48,7 @@ fn shown(call: Call<'_>, detail: Detail, default_id: &str) -> Detail {
 
 async fn list(call: Call<'_>) -> Outcome {
     let mut all = namespaces::all_details(call.node.current_database()?).await?;
-    count_readable(call.node, call.request, all.iter_mut().map(|it| &mut it.namespace).collect::<Vec<_>>()).await;
+    keep_readable(call.node, call.request, &mut all).await;
     ok(all.into_iter().map(|detail| shown(call, detail, PUBLIC)).collect::<Vec<_>>())
 }
 

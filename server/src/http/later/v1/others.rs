@@ -34,7 +34,7 @@ pub(super) async fn namespaces(node: &Arc<Node>, request: &Request) -> Result<Re
         return namespaces::read(node, request).await;
     }
     let mut all = all_details(node.current_database()?).await?;
-    namespaces::count_readable(node, request, all.iter_mut().map(|it| &mut it.namespace).collect::<Vec<_>>()).await;
+    namespaces::keep_readable(node, request, &mut all).await;
     rest_result::success(all)
 }
 
