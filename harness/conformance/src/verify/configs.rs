@@ -1,5 +1,6 @@
 //! Reads configurations and their releases as clients get them.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
 use anyhow::{Result, bail};
@@ -18,6 +19,12 @@ const OUTSIDER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 
 /// The code of `/v3` for a configuration that does not exist.
 const NOT_FOUND: u64 = 20004;
+
+/// The type of a rule on labels.
+const BY_LABELS: &str = "tagv2";
+
+/// The largest page of the history.
+const HISTORY_PAGE: usize = 500;
 
 /// What a client gets.
 struct Served {
@@ -177,14 +184,40 @@ impl Reader {
             }
             reading.add(Kind::GrayRelease, format_args!("beta of {key}"), value);
         }
-        if self.is_tandem {
-            for release in entries(&self.find(GRAY, &v3_names(key)).await?) {
-                let [name, rule, content] = ["grayName", "grayRule", "content"].map(|it| text(release, &[it]));
-                let value = format!("for {rule}, {}", self.describe(content.as_bytes()));
+        for release in self.label_releases(key).await? {
+            let [name, rule, content] = ["grayName", "grayRule", "content"].map(|it| text(&release, &[it]));
+            let rule: Value = serde_json::from_str(&rule).unwrap_or_default();
+            if rule["type"] == BY_LABELS {
+                let [clients, priority] = ["expr", "priority"].map(|it| text(&rule, &[it]));
+                let value =
+                    format!("for {clients} with the priority {priority}, {}", self.describe(content.as_bytes()));
                 reading.add(Kind::GrayRelease, format_args!("{name} of {key}"), value);
             }
         }
         Ok(reading)
+    }
+
+    /// The releases that may be by labels. Official Nacos has them from 3.2 on, and only its history tells their names.
+    async fn label_releases(&self, key: &Key) -> Result<Vec<Value>> {
+        let params = v3_names(key);
+        if self.is_tandem {
+            return Ok(entries(&self.find(GRAY, &params).await?).cloned().collect());
+        }
+        if !self.is_from(3, 2) {
+            return Ok(Vec::new());
+        }
+        let pick = |entry: &Value| (text(entry, &["id"]), entry["publishType"] == "gray");
+        let history = self.list("/v3/admin/cs/history/list", &params, HISTORY_PAGE, pick).await?.whole()?;
+        let mut names = BTreeSet::new();
+        for (id, _) in history.iter().filter(|(_, is_gray)| *is_gray) {
+            let entry = self.find("/v3/admin/cs/history", &[&params[..], &[("nid", id)]].concat()).await?;
+            names.extend(entry["grayName"].as_str().map(str::to_owned));
+        }
+        let mut releases = Vec::new();
+        for name in &names {
+            releases.push(self.find(GRAY, &[&params[..], &[("grayName", name)]].concat()).await?);
+        }
+        Ok(releases)
     }
 }
 

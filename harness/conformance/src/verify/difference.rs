@@ -147,7 +147,8 @@ fn within_cluster(kind: Kind) -> &'static str {
             "The nodes have different databases, or an embedded one is behind. Compare db.url, and look for a Raft leader."
         }
         Kind::GrayRelease => {
-            "The node has missed the release, or is an official one, which has none by labels. Publish it again, or end it."
+            "The node has missed the release, or is an official one, which shows those by labels only from 3.2.2 on and while \
+             its history has them. Publish it again, or end it."
         }
         Kind::Switch | Kind::Service | Kind::ServiceSetting | Kind::PersistentInstance => {
             "The node has missed an entry of the Raft log, or a change of health. Repeat the change, or restart the node."

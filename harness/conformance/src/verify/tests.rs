@@ -62,6 +62,28 @@ async fn nacos_3_2_is_read_by_v3_and_a_missing_route_is_no_missing_configuration
 }
 
 #[tokio::test]
+async fn the_history_of_nacos_3_3_tells_its_releases_by_labels() {
+    let (reader, _server) = reader(|line| match line {
+        _ if line.contains("/v3/admin/core/state") => json!({"code": 0, "data": {"version": "3.3.2"}}),
+        _ if line.contains("/cs/history/list") => {
+            let entries =
+                [(1, "formal"), (2, "gray"), (3, "gray")].map(|(id, kind)| json!({"id": id, "publishType": kind}));
+            json!({"totalCount": 3, "pageItems": entries})
+        }
+        _ if line.contains("nid=2") => json!({"grayName": "east"}),
+        _ if line.contains("nid=3") => json!({"grayName": "ended"}),
+        _ if line.contains("grayName=east") => {
+            let rule = json!({"type": "tagv2", "expr": "zone=east", "priority": 3});
+            json!({"grayName": "east", "grayRule": rule.to_string(), "content": "a"})
+        }
+        _ => Value::Null,
+    })
+    .await;
+    let releases = Vec::from_iter(reader.gray_releases(&key("app")).await.unwrap().values.into_values());
+    assert!(matches!(&releases[..], [east] if east.starts_with("for zone=east with the priority 3")), "{releases:?}");
+}
+
+#[tokio::test]
 async fn r_nacos_is_asked_for_unhealthy_instances_and_hides_its_users() {
     let (reader, _server) =
         reader(|line| match line.contains("/instance/list") && line.contains("healthyOnly=false") {
