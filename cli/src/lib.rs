@@ -68,6 +68,19 @@ pub fn parse_or_exit<P: Parser>(words: impl IntoIterator<Item = OsString>) -> P 
     }
 }
 
+/// Ends the process quietly when nobody reads its output any more, as in `tandem fault --list | head`. The standard
+/// library panics then. The exit code is that of a process which `SIGPIPE` has ended, because its verdict is not known.
+pub fn end_with_the_reader() {
+    let usual = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        let message = panic.payload_as_str().unwrap_or_default();
+        if message.starts_with("failed printing to std") && message.contains("Broken pipe") {
+            std::process::exit(141);
+        }
+        usual(panic);
+    }));
+}
+
 fn completions(shell: Shell, mut command: Command) -> Vec<u8> {
     let (name, mut script) = (command.get_name().to_owned(), Vec::new());
     clap_complete::generate(shell, &mut command, name, &mut script);

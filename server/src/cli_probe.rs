@@ -19,15 +19,24 @@ const PATH: &str = "/v1/console/health/readiness?exclude=database";
 /// Timeout of connecting, of the request and of the answer, each.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Asks the node that runs with these settings whether it serves clients. Without a stated port, its home knows it.
+/// Asks the node that runs with these settings whether it serves clients. Its home knows the port, the address
+/// and the context path that these settings do not state.
 ///
 /// # Errors
 /// One sentence when nothing listens, no answer comes in time, or the status is not 200.
 pub fn ask_own_node(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result<()> {
     let sources = Sources::read(flags, environment)?;
     let mut endpoint = sources.endpoint()?;
-    if sources.origin("server.port").is_none() {
-        endpoint.port = crate::cli::noted_port(&sources.home).unwrap_or(endpoint.port);
+    if let Some(noted) = crate::cli::noted_endpoint(&sources.home, &endpoint) {
+        if sources.origin("server.port").is_none() {
+            endpoint.port = noted.port;
+        }
+        if sources.origin("server.address").is_none() {
+            endpoint.listen = noted.listen;
+        }
+        if sources.origin("server.servlet.context-path").is_none() {
+            endpoint.context_path = noted.context_path;
+        }
     }
     ask(&endpoint)
 }

@@ -31,6 +31,7 @@ use tandem_server::cli::CommandLine;
 use tandem_server::cli_probe;
 use tandem_server::grpc::server as grpc;
 use tandem_server::grpc::tls::Tls;
+use tandem_server::home::last_start::LastStart;
 use tandem_server::http::https::Https;
 use tandem_server::http::server;
 use tandem_server::istio::Istio;
@@ -73,6 +74,7 @@ fn main() -> ExitCode {
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
     let (done, failure) = if let Some(command) = command {
+        tandem_cli::end_with_the_reader();
         (command.run(environment), EXIT_NOT_STARTED)
     } else if flags.health {
         (cli_probe::ask_own_node(&flags, environment).map(|()| ExitCode::SUCCESS), EXIT_UNHEALTHY)
@@ -164,6 +166,9 @@ async fn run(settings: Settings, watch: Watch, position: Position) -> anyhow::Re
     let istio_listener = istio.as_ref().map(|it| listen(settings.listen, it.port(), "nacos.istio.mcp.server.port"));
     let istio = istio.zip(istio_listener.transpose()?);
     let console = console_listener(&settings);
+    if let Err(error) = LastStart::note(&settings, watch.sources()) {
+        tracing::warn!(%error, "data/last-start.json cannot be written, so commands need the URL of this node");
+    }
     let node = Node::new(settings);
     node.require_agreement(position);
     node.carry_clients();

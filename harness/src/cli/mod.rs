@@ -121,7 +121,7 @@ pub fn main() -> ExitCode {
 
 /// Reads the command line of this process. The users in its URLs are kept apart, so that no message repeats a password.
 pub fn parse_or_exit<P: Parser>() -> P {
-    end_with_the_reader();
+    tandem_cli::end_with_the_reader();
     let (words, users) = secrets::take_out(std::env::args_os());
     access_args::URL_USERS.get_or_init(|| users);
     tandem_cli::parse_or_exit(words)
@@ -155,18 +155,6 @@ pub fn validate(line: impl IntoIterator<Item = OsString>) -> anyhow::Result<()> 
         Err(error) if error.use_stderr() => Err(anyhow::Error::msg(tandem_cli::sentence(&error))),
         _ => Ok(()),
     }
-}
-
-/// Ends the process quietly when nobody reads its output any more, as in `tandem fault --list | head`. The standard
-/// library panics then. The exit code is that of a process which `SIGPIPE` has ended, because its verdict is not known.
-fn end_with_the_reader() {
-    let usual = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        if panic.payload_as_str().is_some_and(|it| it.starts_with("failed printing to stdout: Broken pipe")) {
-            std::process::exit(141);
-        }
-        usual(panic);
-    }));
 }
 
 /// Shows what goes wrong in the harness itself, on standard error; `RUST_LOG` shows more.

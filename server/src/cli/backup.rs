@@ -8,13 +8,15 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use http::StatusCode;
+use tandem_common::settings::Settings;
 use tandem_persistent::backup;
 use tandem_raft::paced;
 use tokio::runtime::Handle;
 
 use super::progress::{BUFFER_BYTES, Progress, reading};
 use super::remote::{self, Call, Login, Remote};
-use super::{Environment, Place, generations, inspect, local_url, stored};
+use super::unfinished::{Unfinished, take_turn};
+use super::{Environment, Place, generations, inspect, local, stored};
 use crate::home::{self, memory::Memory};
 use crate::http::operators::backup::PATH;
 
@@ -31,10 +33,10 @@ pub struct Backup {
     /// PEM file with the issuers to trust at an https URL [default: the public authorities]
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
-    /// Replace the file if it exists; one of another cluster is renamed
+    /// Replace the file if it exists; one of another cluster, or from before a loss of data, is renamed
     #[arg(long)]
     force: bool,
-    /// Name the file by the time, and keep so many of them in the folder, and the last one of every other cluster
+    /// Name the file by the time, and keep so many in the folder, besides the last ones of other clusters and before losses
     #[arg(long, value_name = "COUNT", conflicts_with = "force")]
     keep: Option<NonZeroU16>,
     #[command(flatten)]
@@ -43,54 +45,65 @@ pub struct Backup {
 
 impl Backup {
     pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<()> {
-        let Backup { file, from, user, cacert, force, keep, place } = self;
-        let file = if keep.is_some() { generations::next_in(&file)? } else { file };
-        let login = Login::of_flag(user, &mut environment);
-        let settings = if from.is_some() { place.settings(environment) } else { place.with_storage(environment) }?;
-        let shown = file.display();
-        ensure!(!file.is_dir(), "{shown} is a folder: name a file in it, or add --keep COUNT");
-        ensure!(force || !file.exists(), "{shown} exists: choose another name, or add --force");
-        let beside = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        let unfinished = tempfile::Builder::new().prefix(".tandem-").tempfile_in(beside);
-        let unfinished = unfinished.with_context(|| format!("cannot write into {}", beside.display()))?;
-        let mut out = BufWriter::with_capacity(
-            BUFFER_BYTES,
-            Progress::new(paced::Writer::new(unfinished.as_file()), "writing", None),
-        );
-
-        let fetch = |url: &str, out| {
-            let node = Remote::new(url, &settings.context_path, login, cacert.as_deref())?;
-            Handle::current().block_on(download(&node, out)).with_context(|| format!("no backup from {}", node.base))
+        let login = Login::of_flag(self.user.clone(), &mut environment);
+        let settings = match self.from {
+            Some(_) => self.place.settings(environment)?,
+            None => self.place.with_storage(environment)?,
         };
-        match from {
-            Some(url) => fetch(&url, &mut out)?,
-            None => match stored::of_home(&settings.home)
-                .map_err(|why| anyhow!("{why:#}, or a running node with --from URL"))?
-            {
-                data if data.is_in_use() => fetch(&local_url(&settings), &mut out)?,
-                data => {
-                    let version = Memory::of(&settings.home).unwrap_or_default().responds_as;
-                    let source = data.backup(&settings.storage, beside)?;
-                    source
-                        .of_cluster(home::cluster_id(&settings.home), version)
-                        .write(&mut out)
-                        .context("no backup")?;
-                }
-            },
-        }
-        drop(out);
+        let folder = self.checked_folder()?;
+        let unfinished =
+            Unfinished::begin(folder).with_context(|| format!("cannot write into {}", folder.display()))?;
+        self.write(&unfinished, &settings, login)?;
 
-        unfinished.as_file().sync_all()?;
-        let verified = backup::verify(&mut reading(unfinished.path(), "verifying")?);
+        let written = unfinished.file;
+        written.as_file().sync_all()?;
+        let verified = backup::verify(&mut reading(written.path(), "verifying")?);
         let (header, contents) = verified.context("what was received is no whole backup")?;
-        if force {
-            generations::spare_other_cluster(&file, &header)?;
+
+        let _turn = take_turn(folder);
+        let file = if self.keep.is_some() { generations::next_in(folder)? } else { self.file.clone() };
+        if self.force {
+            generations::spare_former(&file, written.path())?;
         }
-        let named = if force { unfinished.persist(&file) } else { unfinished.persist_noclobber(&file) };
-        named.map_err(|it| it.error).with_context(|| format!("cannot write {shown}"))?;
-        File::open(beside)?.sync_all()?;
+        let named = if self.force { written.persist(&file) } else { written.persist_noclobber(&file) };
+        named.map_err(|it| it.error).with_context(|| format!("cannot write {}", file.display()))?;
+        File::open(folder)?.sync_all()?;
         print!("{}{contents}", inspect::of_header(&file, &header));
-        keep.map_or(Ok(()), |count| generations::prune(beside, count))
+        self.keep.map_or(Ok(()), |count| generations::prune(folder, count))
+    }
+
+    /// The folder that gets the backup, if the arguments allow that.
+    fn checked_folder(&self) -> anyhow::Result<&Path> {
+        let shown = self.file.display();
+        if self.keep.is_some() {
+            ensure!(self.file.is_dir(), "{shown} is no folder, which --keep needs");
+            return Ok(&self.file);
+        }
+        ensure!(!self.file.is_dir(), "{shown} is a folder: name a file in it, or add --keep COUNT");
+        ensure!(self.force || !self.file.exists(), "{shown} exists: choose another name, or add --force");
+        Ok(self.file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new(".")))
+    }
+
+    /// Writes the data of the running or stopped node.
+    fn write(&self, unfinished: &Unfinished, settings: &Settings, login: Login) -> anyhow::Result<()> {
+        let file = paced::Writer::new(unfinished.file.as_file());
+        let mut out = BufWriter::with_capacity(BUFFER_BYTES, Progress::new(file, "writing", None));
+        let node = if let Some(url) = &self.from {
+            Remote::new(url, &settings.context_path, login, self.cacert.as_deref())?
+        } else {
+            let data = stored::of_home(&settings.home);
+            let data = data.map_err(|why| anyhow!("{why:#}, or a running node with --from URL"))?;
+            if !data.is_in_use() {
+                let version = Memory::of(&settings.home).unwrap_or_default().responds_as;
+                let source = data.backup(&settings.storage, unfinished.folder.path())?;
+                return source
+                    .of_cluster(home::cluster_id(&settings.home), version)
+                    .write(&mut out)
+                    .context("no backup");
+            }
+            local::connect(settings, login, "name it with --from URL")?
+        };
+        Handle::current().block_on(download(&node, &mut out)).with_context(|| format!("no backup from {}", node.base))
     }
 }
 
@@ -102,7 +115,7 @@ async fn download(node: &Remote, out: &mut dyn Write) -> anyhow::Result<()> {
         StatusCode::NOT_FOUND => bail!(
             "it is no Tandem node with backups, or has another context path; stop an older one, and back up its folder"
         ),
-        status => bail!("the node answers {}", remote::shown(status, &remote::whole(answer).await?.1)),
+        status => bail!("the node answers {}", node.explain(status, &remote::whole(answer).await?.1).await),
     }
     let mut body = answer.into_body();
     while let Some(piece) = remote::piece(&mut body).await? {

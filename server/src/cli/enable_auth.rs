@@ -1,11 +1,9 @@
-//! `tandem-server enable-auth`. It adds lines to a file of the settings, which a running node applies by itself.
+//! `tandem-server enable-auth`. It adds lines to a file of the settings, which a running node applies by itself. It reports
+//! success only when that node says that callers must log in.
 
-use std::collections::BTreeSet;
-use std::fs;
-use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::{MetadataExt as _, chown};
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
 use base64::Engine as _;
@@ -14,18 +12,27 @@ use clap::Args;
 use tandem_auth::{DEFAULT_USER, passwords};
 use tandem_common::settings::Settings;
 use tandem_common::settings::auth::{ENABLED, KEY, PASSWORD};
-use tandem_common::settings::layers::Origin;
 use tandem_common::settings::sources::Sources;
+use tandem_common::telemetry::logs::printable;
+use tokio::runtime::Handle;
 
 use super::remote::{Login, Remote};
 use super::status::fetch;
-use super::{Environment, Place, local_url, stored};
+use super::{Environment, Place, local, settings_file};
+use crate::home;
+use crate::home::last_start::{LastStart, fixed_keys};
 use crate::http::operators::report::{CLIENTS, Client, Report, STATUS};
 
 /// It wins over `application.properties`.
 const FILE: &str = "conf/custom.properties";
 /// Most clients that are named.
 const SHOWN_MAX: usize = 50;
+/// How long a running node may take to apply the lines, and the time between two questions to it.
+const EFFECT_MAX: Duration = Duration::from_secs(30);
+const POLL_PERIOD: Duration = Duration::from_millis(250);
+/// The value of [`Report::authentication`] where all callers must log in.
+const ON: &str = "on";
+const WAY_OUT: &str = "run this command where the node runs";
 
 #[derive(Debug, Args)]
 pub struct EnableAuth {
@@ -46,78 +53,191 @@ struct Survey {
     clients: BTreeSet<Client>,
     /// Why the clients of some members are not known.
     gaps: Vec<String>,
-    members: usize,
+    /// The addresses of the other members.
+    peers: Vec<String>,
 }
 
 impl EnableAuth {
     pub(super) fn run(self, environment: Environment) -> anyhow::Result<ExitCode> {
         let settings = self.place.load(environment.clone())?;
-        if settings.auth.is_enabled {
+        let node = match home::is_in_use(&settings.home) {
+            true => Some(local::connect(&settings, self.login(&environment), WAY_OUT)?),
+            false => None,
+        };
+        let report: Option<Report> = node.as_ref().map(|node| fetch(node, STATUS, Some(&settings))).transpose()?;
+        if report.as_ref().is_some_and(|report| report.authentication == ON) {
             println!("Authentication is on already.");
             return Ok(ExitCode::SUCCESS);
         }
         let sources = Sources::read(&self.place.flags(), environment.clone())?;
         let keeps_key = sources.has_secret_key();
-        for key in [Some(ENABLED), (!keeps_key).then_some(KEY)].into_iter().flatten() {
-            if let Some(origin @ (Origin::Environment(_) | Origin::Flag(_))) = sources.origin(key) {
-                bail!("{key} comes from {origin}, which wins over every file: remove that first");
-            }
+        if !settings.auth.is_enabled {
+            refuse_fixed_keys(&fixed_keys(&sources), keeps_key, "remove that first")?;
         }
-        let is_running = stored::of_home(&settings.home).is_ok_and(|data| data.is_in_use());
-        let survey = if is_running { self.survey(&settings, &environment)? } else { Survey::default() };
+        if let (Some(_), Some(last_start)) = (&node, LastStart::of(&settings.home)) {
+            refuse_fixed_keys(&last_start.fixed_keys, keeps_key, "start the node without that first")
+                .context("the running node stays open")?;
+        }
+        if settings.auth.is_enabled {
+            match &node {
+                Some(node) => {
+                    wait_until_closed(node, &settings)
+                        .context("the settings of this command have authentication on")?;
+                    println!("Authentication is on already.");
+                }
+                None => say_next_start(&settings),
+            }
+            return Ok(ExitCode::SUCCESS);
+        }
+
+        let survey = match node.as_ref().zip(report) {
+            Some((node, report)) => self.survey(node, report, &settings, &environment)?,
+            None => Survey::default(),
+        };
         if name_lockouts(&survey, keeps_key) && !self.force {
             println!("Nothing is changed. Give these clients a user and a password, or add --force.");
             return Ok(ExitCode::FAILURE);
         }
-
         let password = (!survey.has_password && settings.auth.first_password.is_none()).then(passwords::generate);
+        self.add_lines(&sources, password.as_deref(), &environment)?;
+
+        let settings = self.place.load(environment)?;
+        let file = settings.home.join(FILE);
+        match &node {
+            Some(node) => confirm(node, &settings, password.as_deref())
+                .with_context(|| format!("the lines for authentication are in {}, and stay there", file.display()))?,
+            None => say_next_start(&settings),
+        }
+        println!("The settings are in {}.", file.display());
+        say_password(password.as_deref(), node.is_some());
+        say_next_steps(&settings, &survey.peers);
+        Ok(ExitCode::SUCCESS)
+    }
+
+    fn login(&self, environment: &Environment) -> Login {
+        Login::of_flag(self.user.clone(), &mut environment.clone())
+    }
+
+    fn survey(
+        &self,
+        own: &Remote,
+        report: Report,
+        settings: &Settings,
+        environment: &Environment,
+    ) -> anyhow::Result<Survey> {
+        let Report { address, has_password, members, .. } = report;
+        let peers = members.into_iter().map(|member| member.address).filter(|peer| *peer != address).collect();
+        let clients = fetch(own, CLIENTS, Some(settings))?;
+        let mut survey = Survey { has_password, clients, gaps: Vec::new(), peers };
+        for peer in &survey.peers {
+            let node = Remote::new(&format!("http://{peer}"), own.context_path(), self.login(environment), None)?;
+            match fetch::<Vec<Client>>(&node, CLIENTS, Some(settings)) {
+                Ok(clients) => survey.clients.extend(clients),
+                Err(error) => survey.gaps.push(format!("The clients of {peer} are not known: {error}.")),
+            }
+        }
+        Ok(survey)
+    }
+
+    /// Adds the switch, a key unless there is a secret one, and the first password.
+    fn add_lines(&self, sources: &Sources, password: Option<&str>, environment: &Environment) -> anyhow::Result<()> {
         let mut lines = format!("\n{ENABLED}=true\n");
-        if !keeps_key {
+        if !sources.has_secret_key() {
             let key = STANDARD.encode(rand::random::<[u8; 32]>());
             lines += &format!("{}={key}\n", sources.name_in_use(KEY));
         }
-        lines.extend(password.iter().map(|password| format!("{PASSWORD}={password}\n")));
-        let file = settings.home.join(FILE);
+        if let Some(password) = password {
+            lines += &format!("{PASSWORD}={password}\n");
+        }
         let is_effective = || {
             let auth = self.place.load(environment.clone())?.auth;
             ensure!(auth.is_enabled && !auth.key.is_public(), "another file wins over it: see `tandem-server check`");
             Ok(())
         };
-        append(&file, &lines, is_effective).with_context(|| format!("{} is not changed", file.display()))?;
-
-        let when = if is_running { "within seconds" } else { "from the next start on" };
-        println!("Authentication is on {when}. The settings are in {}.", file.display());
-        match password {
-            Some(password) if is_running => println!("Log in as {DEFAULT_USER} with the password {password}"),
-            Some(password) => {
-                println!("Unless it has one already, the user {DEFAULT_USER} gets the password {password}")
-            }
-            None => println!("The user {DEFAULT_USER} keeps its password."),
-        }
-        if survey.members > 1 {
-            println!("Now add the same lines to {FILE} of the other members.");
-        } else if settings.listen.is_none() {
-            println!("From its next start on, the node listens on all addresses. server.address restricts that.");
-        }
-        Ok(ExitCode::SUCCESS)
+        let file = sources.home.join(FILE);
+        settings_file::append(&file, &lines, is_effective).with_context(|| format!("{} is not changed", file.display()))
     }
+}
 
-    fn survey(&self, settings: &Settings, environment: &Environment) -> anyhow::Result<Survey> {
-        let node_at = |url: &str| {
-            let login = Login::of_flag(self.user.clone(), &mut environment.clone());
-            Remote::new(url, &settings.context_path, login, None)
-        };
-        let own = node_at(&local_url(settings))?;
-        let Report { address, has_password, members, .. } = fetch(&own, STATUS, Some(settings))?;
-        let clients = fetch(&own, CLIENTS, Some(settings))?;
-        let mut survey = Survey { has_password, clients, gaps: Vec::new(), members: members.len() };
-        for member in members.iter().filter(|member| member.address != address) {
-            match fetch::<Vec<Client>>(&node_at(&format!("http://{}", member.address))?, CLIENTS, Some(settings)) {
-                Ok(clients) => survey.clients.extend(clients),
-                Err(error) => survey.gaps.push(format!("The clients of {} are not known: {error}.", member.address)),
-            }
+/// Refuses to go on if a key that the command would write is among the `fixed` ones.
+fn refuse_fixed_keys(fixed: &BTreeMap<String, String>, keeps_key: bool, way_out: &str) -> anyhow::Result<()> {
+    let written: &[&str] = if keeps_key { &[ENABLED] } else { &[ENABLED, KEY] };
+    for key in written {
+        if let Some(origin) = fixed.get(*key) {
+            bail!("{key} comes from {origin}, which wins over every file: {way_out}");
         }
-        Ok(survey)
+    }
+    Ok(())
+}
+
+/// Says what the files mean for a node that does not run.
+fn say_next_start(settings: &Settings) {
+    println!("No node runs in {}. Its settings switch authentication on from the next start.", settings.home.display());
+    for (key, origin) in LastStart::of(&settings.home).into_iter().flat_map(|start| start.fixed_keys) {
+        println!("At its last start, {key} came from {origin}. That wins over every file, so check it.");
+    }
+}
+
+/// `password` is the one that the command has generated, if any.
+fn say_password(password: Option<&str>, is_running: bool) {
+    match password {
+        Some(password) if is_running => println!("Log in as {DEFAULT_USER} with the password {password}"),
+        Some(password) => println!("Unless it has one already, the user {DEFAULT_USER} gets the password {password}"),
+        None => println!("The user {DEFAULT_USER} keeps its password."),
+    }
+}
+
+/// `peers` are the other members of a running node.
+fn say_next_steps(settings: &Settings, peers: &[String]) {
+    const ONLY_HERE: &str = "This has changed only this node. The other members need authentication too";
+    if !peers.is_empty() {
+        println!("{ONLY_HERE}: add the same lines to {FILE} of {}.", printable(&peers.join(", ")));
+    } else if settings.cluster_conf().exists() {
+        println!("{ONLY_HERE}: add the same lines to their {FILE}.");
+    } else if settings.listen.is_none() {
+        println!("From its next start on, the node listens on all addresses. server.address restricts that.");
+    }
+}
+
+/// Waits until the node requires a login, and accepts the new password.
+fn confirm(node: &Remote, settings: &Settings, password: Option<&str>) -> anyhow::Result<()> {
+    wait_until_closed(node, settings)?;
+    if let Some(password) = password {
+        let log_in = || {
+            let report: Report = fetch(node, STATUS, Some(settings))?;
+            ensure!(
+                report.has_password,
+                "it has not stored the password, for which it needs a quorum and its database"
+            );
+            let login = Login::of_password(DEFAULT_USER, password);
+            Handle::current().block_on(Remote::new(&node.base, "", login, None)?.log_in())
+        };
+        wait_for(log_in).with_context(|| format!("the node requires a login, but {PASSWORD} does not work yet"))?;
+    }
+    println!("Authentication is on at {}.", node.base);
+    Ok(())
+}
+
+fn wait_until_closed(node: &Remote, settings: &Settings) -> anyhow::Result<()> {
+    wait_for(|| {
+        let report: Report = fetch(node, STATUS, Some(settings))?;
+        ensure!(
+            report.authentication == ON,
+            "the node at {} still serves callers without a login: read its log, check its flags and variables, and restart it",
+            node.base
+        );
+        Ok(())
+    })
+}
+
+/// Repeats a check until it passes. Returns its last error after [`EFFECT_MAX`].
+fn wait_for(check: impl Fn() -> anyhow::Result<()>) -> anyhow::Result<()> {
+    let deadline = Instant::now() + EFFECT_MAX;
+    loop {
+        match check() {
+            Err(_) if Instant::now() < deadline => std::thread::sleep(POLL_PERIOD),
+            result => return result,
+        }
     }
 }
 
@@ -136,27 +256,4 @@ fn name_lockouts(survey: &Survey, keeps_key: bool) -> bool {
     }
     survey.gaps.iter().for_each(|gap| println!("{gap}"));
     !locked_out.is_empty() || !survey.gaps.is_empty()
-}
-
-/// Adds lines to a file, and takes them back unless `verify` passes. A running node reads only files that rest for a second.
-fn append(file: &Path, lines: &str, verify: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
-    let former = match fs::read(file) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-        read => read?,
-    };
-    write_privately(file, &[&former, lines.as_bytes()].concat())?;
-    verify().or_else(|error| write_privately(file, &former).and(Err(error)))
-}
-
-/// Root may run this for a node of another user, who owns the data.
-fn write_privately(file: &Path, content: &[u8]) -> anyhow::Result<()> {
-    let conf = file.parent().context("it is in no folder")?;
-    fs::create_dir_all(conf)?;
-    let mut written = tempfile::NamedTempFile::new_in(conf)?;
-    written.write_all(content)?;
-    written.as_file().sync_all()?;
-    let owner = conf.with_file_name("data").metadata().or_else(|_| conf.metadata())?.uid();
-    chown(written.path(), Some(owner), None)?;
-    written.persist(file)?;
-    Ok(())
 }

@@ -4,29 +4,33 @@
 //! # Layout
 //! - `check`, `status`, `enable_auth`, `migrate`, `backup`, `restore`, `inspect`, `recover`, `reset_password`, `finish`,
 //!   `copy_settings`: a command each
-//! - `generations`: the backups in a folder
+//! - `generations`: the backups in a folder; `unfinished`: a backup that is being written
+//! - `settings_file`: adds lines to a file of the settings
 //! - `stored`: the data of a stopped node
-//! - `remote`: requests to a running node
+//! - `remote`: requests to a running node; `local`: finds the node of a home; `failure`: describes a response in an error
 //! - `progress`: tells how far a long read or write is
 
 mod backup;
 mod check;
 mod copy_settings;
 mod enable_auth;
+mod failure;
 mod finish;
 mod generations;
 mod inspect;
+mod local;
 mod migrate;
 mod progress;
 mod recover;
 mod remote;
 mod reset_password;
 mod restore;
+mod settings_file;
 mod status;
 mod stored;
+mod unfinished;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -42,8 +46,8 @@ use tandem_database::servers::{offset_of_host, offset_text};
 use tandem_nacos2::finish::Progress;
 use tandem_nacos2::{survey, watch};
 
-use crate::home::memory::Memory;
-use crate::{cli_probe, home};
+pub(crate) use self::local::noted_endpoint;
+use crate::home::{self, memory::Memory};
 
 // The help text is that of the flags.
 #[allow(missing_docs, reason = "clap would show it")]
@@ -153,17 +157,6 @@ fn remembered_version(home: &Path) -> Option<Version> {
 
 fn start_log(settings: &Settings) {
     logs::start(&LogSettings { level: "warn".to_owned(), ..settings.log });
-}
-
-/// The HTTP port of the last start in a home.
-pub(crate) fn noted_port(home: &Path) -> Option<u16> {
-    stored::of_home(home).ok()?.folder().port()
-}
-
-/// The URL of the node that runs in the home of these settings.
-fn local_url(settings: &Settings) -> String {
-    let port = noted_port(&settings.home).unwrap_or(settings.port);
-    format!("http://{}{}", SocketAddr::new(cli_probe::host(settings.listen), port), settings.context_path)
 }
 
 impl Command {

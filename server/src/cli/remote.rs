@@ -15,13 +15,15 @@ use hyper_util::rt::TokioExecutor;
 use percent_encoding::percent_decode_str;
 use tandem_common::key_files::KeyFile;
 use tandem_common::limits::truncated;
+use tandem_common::settings::auth::PASSWORD;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use url::{Url, form_urlencoded};
 
-use super::Environment;
+use super::{Environment, failure};
 use crate::http::https::OWN_AGENT;
+use crate::http::operators::report::{IDENTITY, Identity};
 
 /// How long the node may send nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
@@ -45,6 +47,11 @@ impl Login {
         let names = ["--user", "NACOS_PASSWORD"];
         Login { user, password: environment.remove(names[1]), names }
     }
+
+    /// The login with the first password of the settings.
+    pub(super) fn of_password(user: &str, password: &str) -> Self {
+        Login { user: Some(user.to_owned()), password: Some(password.to_owned()), names: ["the user", PASSWORD] }
+    }
 }
 
 /// One request.
@@ -62,6 +69,7 @@ pub(super) struct Call<'a> {
 pub(super) struct Remote {
     /// Its URL with the context path, and without credentials.
     pub(super) base: String,
+    context_path: String,
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
     login: Login,
     token: Mutex<Option<String>>,
@@ -70,6 +78,10 @@ pub(super) struct Remote {
 impl Remote {
     pub(super) fn user(&self) -> Option<&str> {
         self.login.user.as_deref()
+    }
+
+    pub(super) fn context_path(&self) -> &str {
+        &self.context_path
     }
 
     /// The node at a URL. One without a path gets `context_path`. `issuers` is a file with the trusted certificates.
@@ -99,6 +111,7 @@ impl Remote {
         let client = Client::builder(TokioExecutor::new()).build(connector);
         Ok(Remote {
             base: format!("{}{path}", url.origin().ascii_serialization()),
+            context_path: path.to_owned(),
             client,
             login,
             token: Mutex::default(),
@@ -120,6 +133,32 @@ impl Remote {
         whole(self.begin(call).await?).await
     }
 
+    /// As [`Remote::ask`], without a login.
+    pub(super) async fn ask_without_login(&self, call: &Call<'_>) -> anyhow::Result<(StatusCode, String)> {
+        whole(self.send(call, None).await?).await
+    }
+
+    /// The identity of a Tandem node. `None` for any other server.
+    pub(super) async fn identity(&self) -> anyhow::Result<Option<Identity>> {
+        let (_, body) = self.ask_without_login(&Call { path: IDENTITY, ..Call::default() }).await?;
+        // The parser would also make an identity of an array.
+        Ok(if body.starts_with('{') { serde_json::from_str(&body).ok() } else { None })
+    }
+
+    /// Describes the failure of a request that concerns no configuration. Only the explanation of a Tandem node is quoted.
+    pub(super) async fn explain(&self, status: StatusCode, body: &str) -> String {
+        if status.is_success() || !matches!(self.identity().await, Ok(Some(_))) {
+            return failure::describe(status, body);
+        }
+        let json: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
+        format!("{status}: {:?}", truncated(json["message"].as_str().unwrap_or(body), SHOWN_BYTES_MAX))
+    }
+
+    /// Logs in, unless no user is named or there is a token already.
+    pub(super) async fn log_in(&self) -> anyhow::Result<()> {
+        self.token(None).await.map(drop)
+    }
+
     /// The error for a status 403.
     pub(super) fn forbidden(&self) -> anyhow::Error {
         let [flag, variable] = self.login.names;
@@ -135,21 +174,27 @@ impl Remote {
         if token.is_some() && token.as_deref() != rejected {
             return Ok(token.clone());
         }
-        let (params, mut statuses) = (&[("username", name), ("password", password)], Vec::new());
+        let params = &[("username", name), ("password", password)];
+        let mut refusal = None;
         for path in LOGINS {
-            let (status, body) =
-                whole(self.send(&Call { method: Method::POST, path, params, header: None }, None).await?).await?;
+            let login = Call { method: Method::POST, path, params, header: None };
+            let (status, body) = self.ask_without_login(&login).await?;
             let answer: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
             if let Some(new) = answer["accessToken"].as_str() {
                 return Ok(Some(token.insert(new.to_owned()).clone()));
             }
-            statuses.push(status);
+            if refusal.is_none() && !matches!(status, StatusCode::NOT_FOUND | StatusCode::GONE) {
+                refusal = Some((status, body));
+            }
         }
-        let [flag, variable] = self.login.names;
-        match statuses.into_iter().find(|status| *status != StatusCode::NOT_FOUND) {
-            Some(status) => bail!("the login is refused ({status}) at {}: check {flag} and {variable}", self.base),
-            None => bail!("{} has no login: check the context path in the URL", self.base),
+        let base = &self.base;
+        let Some((status, body)) = refusal else { bail!("{base} has no login: check the context path in the URL") };
+        // Some versions of Nacos report an unknown user with status 500.
+        if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) || is_about_user(&body) {
+            let [flag, variable] = self.login.names;
+            bail!("the login is refused ({status}) at {base}: check {flag} and {variable}");
         }
+        bail!("{base} cannot check a login now: it answers {}", self.explain(status, &body).await)
     }
 
     async fn send(&self, call: &Call<'_>, token: Option<&str>) -> anyhow::Result<Response<Incoming>> {
@@ -187,7 +232,8 @@ pub(super) async fn whole(answer: Response<Incoming>) -> anyhow::Result<(StatusC
     Ok((status, String::from_utf8_lossy(&bytes).into_owned()))
 }
 
-/// A response for a message, without control characters.
-pub(super) fn shown(status: StatusCode, body: &str) -> String {
-    format!("{status}: {:?}", truncated(body, SHOWN_BYTES_MAX))
+/// Whether the response to a login says that the user does not exist.
+fn is_about_user(body: &str) -> bool {
+    let body = body.to_lowercase();
+    body.contains("user") && body.contains("not found")
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Context as _, bail};
+use anyhow::{anyhow, bail};
 use clap::Args;
 use http::StatusCode;
 use serde::de::DeserializeOwned;
@@ -11,8 +11,8 @@ use tandem_common::settings::Settings;
 use tandem_common::settings::auth::MEMBER;
 use tokio::runtime::Handle;
 
-use super::remote::{self, Call, Login, Remote};
-use super::{Environment, Place, local_url};
+use super::remote::{Call, Login, Remote};
+use super::{Environment, Place, local};
 use crate::http::operators::report::{ListedMember, Report, STATUS};
 
 #[derive(Debug, Args)]
@@ -34,8 +34,10 @@ impl Status {
     pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<ExitCode> {
         let login = Login::of_flag(self.user, &mut environment);
         let settings = self.place.load(environment)?;
-        let url = self.at.clone().unwrap_or_else(|| local_url(&settings));
-        let node = Remote::new(&url, &settings.context_path, login, self.cacert.as_deref())?;
+        let node = match &self.at {
+            Some(url) => Remote::new(url, &settings.context_path, login, self.cacert.as_deref())?,
+            None => local::connect(&settings, login, "start it, or name a node with --home DIR or --at URL")?,
+        };
         let report: Report = fetch(&node, STATUS, self.at.is_none().then_some(&settings))?;
         lines(&report).for_each(|line| println!("{}", line.replace(char::is_control, " ")));
         Ok(if report.is_ready && report.alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -46,15 +48,23 @@ impl Status {
 pub(super) fn fetch<T: DeserializeOwned>(node: &Remote, path: &str, own: Option<&Settings>) -> anyhow::Result<T> {
     let proof = own.map(|settings| settings.auth.member_header().1);
     let call = Call { path, header: proof.as_deref().map(|proof| (MEMBER, proof)), ..Call::default() };
-    match Handle::current().block_on(node.ask(&call))? {
-        (StatusCode::OK, body) => {
-            serde_json::from_str(&body).with_context(|| format!("{} is no Tandem node", node.base))
+    let (status, body) = Handle::current().block_on(async {
+        // A node that has not read its users yet cannot check a login, and its state is of most interest then.
+        if own.is_some()
+            && let accepted @ (StatusCode::OK, _) = node.ask_without_login(&call).await?
+        {
+            return Ok(accepted);
         }
-        (StatusCode::FORBIDDEN, _) => Err(node.forbidden()),
-        (StatusCode::NOT_FOUND, _) => {
+        node.ask(&call).await
+    })?;
+    match status {
+        // The parser's error would quote the body.
+        StatusCode::OK => serde_json::from_str(&body).map_err(|_| anyhow!("{} is no Tandem node", node.base)),
+        StatusCode::FORBIDDEN => Err(node.forbidden()),
+        StatusCode::NOT_FOUND => {
             bail!("{} is no Tandem node of 0.3.0 or later, or has another context path", node.base)
         }
-        (status, body) => bail!("{} answers {}", node.base, remote::shown(status, &body)),
+        _ => bail!("{} answers {}", node.base, Handle::current().block_on(node.explain(status, &body))),
     }
 }
 

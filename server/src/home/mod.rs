@@ -1,6 +1,7 @@
 //! Data of earlier runs in the home directory, and its effect on the choice of storage. [`memory`] has what the node has
-//! noted of its earlier settings.
+//! noted of its earlier settings, and [`last_start`] tells the commands how to reach it.
 
+pub mod last_start;
 pub mod memory;
 
 use std::fs;
@@ -10,7 +11,7 @@ use anyhow::{Context as _, ensure};
 use rustix::fs::Access;
 use tandem_common::settings::storage::{Choice, StorageSettings};
 use tandem_common::settings::{Note, Settings};
-use tandem_nacos2::survey;
+use tandem_nacos2::{Stored, survey};
 use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::disk::salvage::Salvage;
 
@@ -79,6 +80,11 @@ pub fn admit(settings: &Settings) -> anyhow::Result<()> {
         derby.display()
     );
     Ok(())
+}
+
+/// Whether a node holds the data in a home.
+pub(crate) fn is_in_use(home: &Path) -> bool {
+    Folder::of_home(home).is_in_use() || Stored::is_in_use(&survey::folder(home))
 }
 
 /// The id of the cluster whose data is in a home, or of that data.

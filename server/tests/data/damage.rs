@@ -86,8 +86,11 @@ fn reset(node: &mut Node) {
 
 /// The files below a folder. Those of different members and starts have different names, and the same order.
 fn targets(folder: &Path) -> Vec<PathBuf> {
-    // A damaged `node.json` stops the start, which `silence` tests.
-    files(folder).into_keys().filter(|path| !path.ends_with("node.json")).collect()
+    // A damaged `node.json` stops the start, which `silence` tests. No node reads `last-start.json`, which `commands` damages.
+    files(folder)
+        .into_keys()
+        .filter(|path| !path.ends_with("node.json") && !path.ends_with("last-start.json"))
+        .collect()
 }
 
 /// Whether all answers are right. None may be wrong.

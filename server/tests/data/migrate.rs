@@ -1,10 +1,8 @@
 //! `tandem-server migrate` between two Tandem nodes. The harness' tests run it with real Nacos.
 
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::TcpListener;
-
 use serde_json::{Value, json};
 
+use super::foreign::serve;
 use super::node::{KEY, Node, standalone, text, tool};
 
 fn url(node: &Node) -> String {
@@ -96,6 +94,58 @@ fn a_second_run_follows_the_source_and_names_what_is_gone_there() {
 }
 
 #[test]
+fn a_second_run_undoes_no_write_at_the_target() {
+    let (source, target, state) = (standalone(), standalone(), tempfile::tempdir().unwrap());
+    let migrate = |more: &[&str]| {
+        let words = ["migrate", "--from", &url(&source), "--to", &url(&target)];
+        tool(&[&words, more].concat(), &[("XDG_STATE_HOME", text(state.path()))])
+    };
+    let instance = |port: u16| format!("serviceName=db&ip=127.0.0.9&port={port}&ephemeral=false");
+    let listed = |port: u16| target.get(&format!("/v1/ns/instance?{}", instance(port))).1;
+    ["both", "deleted", "followed"].iter().for_each(|name| source.publish(name, "old"));
+    [1, 2].into_iter().for_each(|port| source.write("POST /v1/ns/instance", &instance(port)));
+    source.write("POST /v1/console/namespaces", "customNamespaceId=dev&namespaceName=dev");
+    assert_eq!(migrate(&[]).0, 0);
+
+    target.publish("both", "of-the-target");
+    target.write("DELETE /v1/cs/configs?dataId=deleted&group=G", "");
+    target.write("DELETE /v1/ns/instance", &instance(1));
+    target.write("DELETE /v1/console/namespaces?namespaceId=dev", "");
+    // These have later times than the writes at the target, as with a clock that is ahead.
+    ["both", "followed"].iter().for_each(|name| source.publish(name, "of-the-source"));
+    source.write("POST /v1/ns/instance", &format!("{}&weight=3", instance(2)));
+    let (code, said) = migrate(&[]);
+    assert_eq!((code, said.matches("it was deleted at the target").count()), (1, 3), "{said}");
+    assert_eq!([target.read("both").1, target.read("followed").1], ["of-the-target", "of-the-source"]);
+    assert_eq!(target.read("deleted").0, 404);
+    assert!(!listed(1).contains("weight") && listed(2).contains(r#""weight":3"#), "{said}");
+    assert!(!target.get("/v1/console/namespaces").1.contains("dev"));
+
+    std::fs::remove_dir_all(state.path()).unwrap();
+    let (_, said) = migrate(&["--dry-run"]);
+    assert!(said.contains(r#"not copied: configuration "public/G/deleted": it was deleted"#), "{said}");
+    assert!(said.contains(r#"not copied: configuration "public/G/both""#), "{said}");
+
+    let (code, said) = migrate(&["--overwrite"]);
+    assert_eq!((code, &*target.read("deleted").1), (0, "old"), "{said}");
+}
+
+#[test]
+fn a_target_that_starts_anew_gets_everything_again_and_no_node_is_its_own_source() {
+    let (source, mut target) = (standalone(), standalone());
+    source.publish("app", "1");
+    for _ in 0..2 {
+        target.run(&["migrate", "--from", &url(&source)]);
+        assert_eq!(target.read("app").1, "1");
+        target.kill();
+        std::fs::remove_dir_all(target.data()).unwrap();
+        target.start().until_ready();
+    }
+    let (code, said) = source.tool(&["migrate", "--from", &format!("http://localhost:{}", source.port)]);
+    assert!(code == 2 && said.contains("are the same node"), "{said}");
+}
+
+#[test]
 fn what_the_target_refuses_is_named() {
     let (source, target) = (standalone(), standalone());
     source.publish("parts", "x");
@@ -146,11 +196,15 @@ fn settings_and_offline_instances_wait_for_their_clients() {
     assert_eq!([1, 2, 3].map(|port| served.contains(&format!(r#""port":{port}"#))), [false, true, false], "{served}");
 }
 
+fn enveloped(data: Value) -> (u16, String) {
+    (200, json!({"code": 0, "data": data}).to_string())
+}
+
 /// The responses of a Nacos from 3.2 on that has only entries of the AI registries. They follow its source: no such server can be run.
 fn respond_as_nacos(version: &str, request: &str) -> Value {
     let page = |items: Value| json!({"totalCount": items.as_array().unwrap().len(), "pageItems": items});
     let path = request.split([' ', '?']).nth(1).unwrap_or_default();
-    match path.trim_start_matches("/nacos/v3/admin/") {
+    match path.trim_start_matches("/v3/admin/") {
         "core/namespace/list" => json!([{"namespace": "public"}]),
         "ai/prompt/list" => page(json!([{"promptKey": "greeting"}])),
         "ai/skills/list" => page(json!([{"name": "pdf"}])),
@@ -166,20 +220,7 @@ fn respond_as_nacos(version: &str, request: &str) -> Value {
 fn what_a_later_nacos_keeps_outside_its_configurations_is_named() {
     let target = standalone();
     for (version, named) in [("3.1.0", [false; 4]), ("3.2.4", [true, true, true, false]), ("3.3.0", [true; 4])] {
-        let source = TcpListener::bind("127.0.0.1:0").unwrap();
-        let from = format!("http://{}", source.local_addr().unwrap());
-        std::thread::spawn(move || {
-            for mut stream in source.incoming().flatten() {
-                let head: Vec<_> =
-                    BufReader::new(&stream).lines().map_while(Result::ok).take_while(|it| !it.is_empty()).collect();
-                let body = json!({"code": 0, "data": respond_as_nacos(version, &head.concat())}).to_string();
-                let _ = write!(
-                    stream,
-                    "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
-                    body.len()
-                );
-            }
-        });
+        let from = serve(move |request| enveloped(respond_as_nacos(version, request)));
         let (code, said) = tool(&["migrate", "--from", &from, "--to", &url(&target)], &[]);
         let lines = [
             r#"prompt "public/greeting""#,
@@ -190,4 +231,36 @@ fn what_a_later_nacos_keeps_outside_its_configurations_is_named() {
         assert_eq!(lines.map(|line| said.contains(&format!("not copied: {line}"))), named, "{said}");
         assert_eq!(code, i32::from(named[0]), "{said}");
     }
+}
+
+/// The responses of Nacos 3.3 for one configuration with gray releases. They follow its source.
+fn respond_with_gray_releases(request: &str) -> Value {
+    let history = ["east", "ended", "tag_blue", "east"];
+    let page = |items: Vec<Value>| json!({"totalCount": items.len(), "pageItems": items});
+    let config = json!({"dataId": "app", "groupName": "G", "content": "ordinary"});
+    let release = |name: &str, kind: &str, expression: &str| {
+        let rule = json!({"type": kind, "version": "1.0.0", "expr": expression, "priority": 3});
+        json!({"dataId": "app", "content": "gray", "grayName": name, "grayRule": rule.to_string()})
+    };
+    match request.split([' ', '?']).nth(1).unwrap_or_default().trim_start_matches("/v3/admin/") {
+        "cs/config/list" => page(vec![config]),
+        "cs/config" => config,
+        "cs/history/list" => page((0..history.len()).map(|id| json!({"id": id, "publishType": "gray"})).collect()),
+        "cs/history" => json!({"grayName": history[request.split_once("nid=").unwrap().1.parse::<usize>().unwrap()]}),
+        "cs/config/gray" if request.ends_with("=east") => release("east", "tagv2", "zone=east"),
+        "cs/config/gray" if request.ends_with("=tag_blue") => release("tag_blue", "tag", "blue"),
+        path if path.starts_with("ai/") => page(Vec::new()),
+        _ => respond_as_nacos("3.3.2", request),
+    }
+}
+
+#[test]
+fn the_gray_releases_of_official_nacos_are_copied_or_named() {
+    let target = standalone();
+    let from = serve(|request| enveloped(respond_with_gray_releases(request)));
+    let (code, said) = target.tool(&["migrate", "--from", &from]);
+    assert!(code == 1 && said.contains(r#"not copied: gray release "public/G/app/tag_blue""#), "{said}");
+    assert!(said.contains("2 equal, 1 different") && !said.contains("ended"), "{said}");
+    let copied = target.get("/v3/admin/cs/config/gray?dataId=app&groupName=G&grayName=east").1;
+    assert!(copied.contains("zone=east") && copied.contains(r#""content":"gray""#), "{copied}");
 }

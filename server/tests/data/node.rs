@@ -34,8 +34,10 @@ pub(super) struct Node {
 
 /// Exit code and output of a command.
 pub(super) fn tool(words: &[&str], variables: &[(&str, &str)]) -> (i32, String) {
-    let output =
-        Command::new(PROGRAM).args(words).envs(variables.iter().copied()).stdin(Stdio::null()).output().unwrap();
+    let mut command = Command::new(PROGRAM);
+    // `migrate` keeps its records there.
+    command.env("XDG_STATE_HOME", env!("CARGO_TARGET_TMPDIR"));
+    let output = command.args(words).envs(variables.iter().copied()).stdin(Stdio::null()).output().unwrap();
     (output.status.code().unwrap(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
 

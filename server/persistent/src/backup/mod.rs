@@ -3,12 +3,13 @@
 //!
 //! # Layout
 //! - [`mod@file`]: the format of the file
-//! - `contents`: what it holds
+//! - `contents`: what it holds; [`inventory`]: whether a later backup has lost that
 //! - [`restore`]: seeds a node
 //! - here: reads a running node or a stopped folder
 
 pub(crate) mod contents;
 pub mod file;
+pub mod inventory;
 pub mod restore;
 
 use std::io::{BufRead, Write};

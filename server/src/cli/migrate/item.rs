@@ -1,6 +1,6 @@
 //! The items that `migrate` copies. In every version, an item is the parameters of the 1.x request that writes it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 
 use http::Method;
@@ -10,7 +10,7 @@ use serde_json::Value;
 pub(super) const GRAY: &str = "/v3/admin/cs/config/gray";
 
 /// The kinds of items, in the order in which they are written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Kind {
     Namespace,
     Config,
@@ -85,18 +85,26 @@ pub(super) struct Item {
     pub(super) unchecked: Params,
     /// Why it cannot be copied.
     pub(super) obstacle: Option<&'static str>,
-    /// When it was last written, ms since the epoch, if the server tells.
-    pub(super) modified_ms: Option<i64>,
+}
+
+/// Items by their kind and name.
+pub(super) struct ByName<'a>(HashMap<(Kind, &'a Params), &'a Item>);
+
+impl<'a> ByName<'a> {
+    pub(super) fn of(items: &'a [Item]) -> Self {
+        ByName(items.iter().map(|item| ((item.kind, &item.key), item)).collect())
+    }
+
+    /// The item with the same name as this one.
+    pub(super) fn get<'b>(&'b self, item: &'b Item) -> Option<&'b Item> {
+        let items: &HashMap<(Kind, &'b Params), &'b Item> = &self.0;
+        items.get(&(item.kind, &item.key)).copied()
+    }
 }
 
 impl Item {
     pub(super) fn new(kind: Kind, key: Params, fields: Params) -> Self {
-        Item { kind, key, fields, unchecked: Vec::new(), obstacle: None, modified_ms: None }
-    }
-
-    /// The item of the same name among these.
-    pub(super) fn among<'a>(&self, others: &'a [Item]) -> Option<&'a Item> {
-        others.iter().find(|other| (other.kind, &other.key) == (self.kind, &self.key))
+        Item { kind, key, fields, unchecked: Vec::new(), obstacle: None }
     }
 
     /// The names of the fields that differ.
@@ -113,12 +121,11 @@ impl Item {
         }
     }
 
-    /// Whether it can replace this item of the target without the loss of a later write.
-    pub(super) fn supersedes(&self, present: &Item) -> bool {
-        let has_usual_check = present.field("healthChecker").is_none_or(|it| it == r#"{"type":"TCP"}"#)
-            && present.field("useInstancePort4Check") != Some("false");
-        let is_later = self.modified_ms.zip(present.modified_ms).is_some_and(|(own, other)| own > other);
-        is_later || !present.has_settings() && has_usual_check
+    /// Whether it is as a client's registration creates it, so that nothing is lost when it is replaced.
+    pub(super) fn is_pristine(&self) -> bool {
+        let has_usual_check = self.field("healthChecker").is_none_or(|it| it == r#"{"type":"TCP"}"#)
+            && self.field("useInstancePort4Check") != Some("false");
+        !self.has_settings() && has_usual_check
     }
 
     pub(super) fn field(&self, name: &str) -> Option<&str> {

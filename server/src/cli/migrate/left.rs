@@ -22,7 +22,7 @@ const WHY: &str = "the source does not keep it as a configuration: publish it ag
 impl Server {
     /// A sentence for each entry of these namespaces that is not among the units, and for each list that cannot be read.
     pub(super) async fn entries_left(&self, namespaces: &BTreeSet<String>, units: &BTreeSet<Unit>) -> Vec<String> {
-        let Some((version, false)) = self.version().await else { return Vec::new() };
+        let (Some(version), false) = (self.version, self.is_tandem) else { return Vec::new() };
         let lists = LISTS.into_iter().filter(|(.., since)| version.has(*since));
         let mut left = Vec::new();
         for (what, path, _) in lists {

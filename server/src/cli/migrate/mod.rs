@@ -1,15 +1,19 @@
-//! `tandem-server migrate` (docs/move-from-nacos.md). It keeps no state: each run writes what the target lacks or has
-//! in an older state, and deletes nothing, so an interrupted run can simply be repeated.
+//! `tandem-server migrate` (docs/move-from-nacos.md). Each run writes what is new or has changed only at the source. It
+//! deletes nothing, so an interrupted run can simply be repeated.
 //!
 //! # Layout
 //! - `item`: what is copied; `left`: what is only named
-//! - `server`, `read`: the requests to either side
+//! - `server`, `read`, `history`: the requests to either side
+//! - `record`: what earlier runs have copied; `visit`: decides on each item, and writes it
 //! - here: the passes, and the report
 
+mod history;
 mod item;
 mod left;
 mod read;
+mod record;
 mod server;
+mod visit;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -20,16 +24,17 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use futures::{StreamExt as _, stream};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use tandem_common::settings::sources::Sources;
 use tandem_common::telemetry::logs::{Seldom, printable};
-use tandem_persistent::disk::folder::Folder;
 use tokio::runtime::Handle;
 use tokio::sync::RwLock;
 
-use self::item::{Item, Kind};
-use self::read::{Unit, lasting};
+use self::item::Kind;
+use self::read::Unit;
+use self::record::Record;
 use self::server::{Refused, Server};
 use super::remote::{Login, Remote};
-use super::{Environment, Place, local_url};
+use super::{Environment, Place, local};
 
 /// Units that are worked on at a time. The source may be in production.
 const AT_ONCE: usize = 8;
@@ -59,7 +64,7 @@ pub struct Migrate {
     /// PEM file with the issuers to trust at https URLs [default: the public authorities]
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
-    /// Also replace what may have been written later at the target
+    /// Also replace what was changed at the target, and copy again what was deleted there
     #[arg(long)]
     overwrite: bool,
     /// Say what would be written, and write nothing
@@ -95,6 +100,7 @@ struct Migration {
     source: Server,
     target: Server,
     overwrites: bool,
+    record: Record,
     /// Writes share this; a second attempt has it alone.
     turn: RwLock<()>,
 }
@@ -102,31 +108,26 @@ struct Migration {
 impl Migrate {
     pub(super) fn run(self, mut environment: Environment) -> anyhow::Result<ExitCode> {
         let mut login = |user, names: [&'static str; 2]| Login { user, password: environment.remove(names[1]), names };
-        let logins =
-            [login(self.user, ["--user", "NACOS_PASSWORD"]), login(self.to_user, ["--to-user", "NACOS_TO_PASSWORD"])];
-        let (to, context_path) = match self.to {
-            Some(url) => (url, "/nacos".to_owned()),
+        let of_source = login(self.user, ["--user", "NACOS_PASSWORD"]);
+        let of_target = login(self.to_user, ["--to-user", "NACOS_TO_PASSWORD"]);
+        let source = Remote::new(&self.from, "/nacos", of_source, self.cacert.as_deref()).context("--from")?;
+        let target = match &self.to {
+            Some(url) => Remote::new(url, "/nacos", of_target, self.cacert.as_deref()).context("--to")?,
             None => {
-                let settings = self.place.load(environment)?;
-                let home = settings.home.display();
-                ensure!(
-                    Folder::of_home(&settings.home).is_in_use(),
-                    "no node runs in {home}: start it, or name one with --to URL"
-                );
-                (local_url(&settings), settings.context_path)
+                let settings = self.place.load(environment.clone())?;
+                local::connect(&settings, of_target, "start it, or name one with --to URL")?
             }
         };
-        let [of_source, of_target] = logins;
-        let source = Remote::new(&self.from, "/nacos", of_source, self.cacert.as_deref()).context("--from")?;
-        let target = Remote::new(&to, &context_path, of_target, self.cacert.as_deref()).context("--to")?;
         ensure!(source.base != target.base, "{} is both the source and the target", source.base);
+        // With --to, the settings of this host may be those of another program, and need not be valid.
+        let home = Sources::read(&self.place.flags(), environment.clone()).ok().map(|sources| sources.home);
+        let folders = record::folders(&environment, home.as_deref());
         Handle::current().block_on(async {
-            let migration = Migration {
-                source: Server::connect(source, false).await?,
-                target: Server::connect(target, true).await?,
-                overwrites: self.overwrite,
-                turn: RwLock::default(),
-            };
+            let source = Server::connect(source, false).await?;
+            let target = Server::connect(target, true).await?;
+            ensure!(!source.is_same_as(&target), "{} and {} are the same node", source.remote.base, target.remote.base);
+            let record = Record::open(&folders, [source.lasting_name(), target.lasting_name()], self.dry_run);
+            let migration = Migration { source, target, overwrites: self.overwrite, record, turn: RwLock::default() };
             let is_whole = migration.run(&self.namespace, self.dry_run).await;
             Ok(if is_whole.context("the migration is incomplete, and can be repeated")? {
                 ExitCode::SUCCESS
@@ -165,9 +166,12 @@ impl Migration {
         println!(
             "  weights and metadata that an operator gave to ephemeral instances: they look like the client's own"
         );
+        if self.source.has_unlisted_grays() {
+            println!("  gray releases that are older than the history of the source, by default 30 days");
+        }
         println!("Ephemeral instances come back when their clients connect to the target.");
-        let (source, target) = futures::join!(self.source.version(), self.target.version());
-        if let (Some((source, _)), Some((target, true))) = (source, target)
+        if let (Some(source), Some(target)) = (self.source.version, self.target.version)
+            && self.target.is_tandem
             && !source.is_like(target)
         {
             println!(
@@ -226,6 +230,9 @@ impl Migration {
             Pass::Copying => "copying",
             Pass::Comparing => "comparing",
         };
+        for server in [&self.source, &self.target] {
+            *server.listed_namespaces.lock().await = None;
+        }
         let (mut all, progress) = (Vec::new(), Seldom::every(PROGRESS_PERIOD));
         let mut visits =
             stream::iter(units).map(|unit| self.visit(unit, pass)).buffered(AT_ONCE).zip(stream::iter(units));
@@ -236,62 +243,6 @@ impl Migration {
             }
         }
         Ok(all)
-    }
-
-    /// Compares the items of a unit. While copying, it also writes those that differ.
-    async fn visit(&self, unit: &Unit, pass: Pass) -> anyhow::Result<Vec<Finding>> {
-        let (mut wanted, present) = match futures::join!(self.source.items(unit), self.target.items(unit)) {
-            (Ok(wanted), Ok(present)) => (wanted, present),
-            (Err(error), _) | (_, Err(error)) => {
-                let (kind, names) = match unit {
-                    Unit::Namespace(id) => (Kind::Namespace, id.clone()),
-                    Unit::Config(names) => (Kind::Config, names.join("/")),
-                    Unit::Service(names) => (Kind::Service, names.join("/")),
-                };
-                return Ok(vec![(
-                    kind,
-                    State::Failed,
-                    format!("{} {names:?}: {}", kind.name(), error.downcast::<Refused>()?),
-                )]);
-            }
-        };
-        // The target shows an offline instance only after its client has arrived.
-        wanted.retain(|item| pass != Pass::Comparing || item.kind != Kind::Offline || item.among(&present).is_some());
-        let further = present.iter().filter(|item| item.kind.is_served() && item.among(&wanted).is_none());
-        let mut findings: Vec<_> = further.map(|item| (item.kind, State::Further, item.to_string())).collect();
-        for item in &lasting(wanted) {
-            let may_replace = self.overwrites
-                || pass == Pass::Comparing
-                || item.among(&present).is_none_or(|other| item.supersedes(other));
-            let (state, what) = match (item.obstacle, item.among(&present).map(|other| item.differences(other))) {
-                (Some(why), _) => (State::Failed, format!("{item}: {why}")),
-                (_, None) => (State::New, item.to_string()),
-                (_, Some(fields)) if fields.is_empty() => (State::Equal, String::new()),
-                (_, Some(fields)) if may_replace => (State::Changed, format!("{item}: {}", fields.join(", "))),
-                (_, Some(fields)) => (
-                    State::Failed,
-                    format!("{item}: {}: that of the target may be newer; --overwrite replaces it", fields.join(", ")),
-                ),
-            };
-            let is_due = pass == Pass::Copying && matches!(state, State::New | State::Changed);
-            findings.push(match if is_due { self.write(item, state == State::Changed).await } else { Ok(()) } {
-                Ok(()) => (item.kind, state, what),
-                Err(error) => (item.kind, State::Failed, format!("{item}: {}", error.downcast::<Refused>()?)),
-            });
-        }
-        Ok(findings)
-    }
-
-    /// Nacos on Derby fails some of the inserts that meet, so a refused write is tried once more, alone.
-    async fn write(&self, item: &Item, is_change: bool) -> anyhow::Result<()> {
-        let shared = self.turn.read().await;
-        let first = self.target.write(item, is_change).await;
-        drop(shared);
-        if !first.as_ref().is_err_and(anyhow::Error::is::<Refused>) {
-            return first;
-        }
-        let _alone = self.turn.write().await;
-        self.target.write(item, is_change).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads the items of a server, through the API of 1.x and 2.x or through that of 3.x.
 
-use anyhow::Context as _;
+use std::collections::{HashMap, HashSet};
+
 use serde_json::Value;
 use tandem_cluster::member::TANDEM;
 use tandem_common::compat::Version;
@@ -10,13 +11,18 @@ use tandem_config::releases::md5;
 use tandem_database::layout::{GrayRule, PUBLIC};
 
 use super::item::{GRAY, Item, Kind, Params, sorted, text};
-use super::server::Server;
+use super::server::{Refused, Server};
 use crate::http::api::namespaces::IN_USE;
 
 const DECRYPTED: &str = "the source decrypts it for every reader: publish it again with its client";
 
 const TWICE: &str = "the source has it under the empty tenant and, otherwise, under `public`, which are one namespace here: \
                      make both equal";
+
+const OTHER_RULE: &str = "its rule is by a tag, or of an unknown type: publish it again at the target";
+
+const NO_GRAYS: &str =
+    "the source does not show the history or the releases of this configuration: look for them there";
 
 /// Items that are read together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,9 +59,8 @@ impl Server {
             if self.is_v3 { [("namespaceId", "*"), ("groupName", "")] } else { [("tenant", "*"), ("group", "")] };
         let params = [&names[..], &[("search", "blur"), ("dataId", "")]].concat();
         let first = self.get(path, &[&params[..], &[("pageNo", "1"), ("pageSize", "1")]].concat()).await;
-        if first.is_ok_and(|page| {
-            page["totalCount"].as_u64() > Some(list.iter().filter_map(|it| it["configCount"].as_u64()).sum())
-        }) {
+        let counted = list.iter().filter_map(|it| it["configCount"].as_u64()).fold(0, u64::saturating_add);
+        if first.is_ok_and(|page| page["totalCount"].as_u64() > Some(counted)) {
             let pick = |entry: &Value| (text(entry, &["tenant", "namespaceId"]), text(entry, &["id"]));
             ids.extend(self.list(path, &params, pick).await?.into_iter().map(|(namespace, _)| namespace));
         }
@@ -90,7 +95,7 @@ impl Server {
     }
 
     /// The version of Nacos that the server responds as, and whether it is Tandem.
-    pub(super) async fn version(&self) -> Option<(Version, bool)> {
+    pub(super) async fn read_version(&self) -> Option<(Version, bool)> {
         for path in tandem_nacos2::survey::STATE_PATHS {
             let state = self.get(path, &[]).await.unwrap_or_default();
             if let Some(version) = state["version"].as_str().and_then(Version::parse) {
@@ -115,10 +120,18 @@ impl Server {
         }
     }
 
+    /// The entry of a namespace in the list, which each pass reads once.
+    async fn listed_namespace(&self, id: &str) -> anyhow::Result<Option<Value>> {
+        let mut listed = self.listed_namespaces.lock().await;
+        if listed.is_none() {
+            let by_id = self.namespace_list().await?.into_iter().map(|entry| (text(&entry, &["namespace"]), entry));
+            *listed = Some(HashMap::from_iter(by_id));
+        }
+        Ok(listed.as_ref().and_then(|listed| listed.get(id)).cloned())
+    }
+
     async fn namespace(&self, id: &str) -> anyhow::Result<Option<Item>> {
-        let Some(mut found) = self.namespace_list().await?.into_iter().find(|it| it["namespace"] == id) else {
-            return Ok(None);
-        };
+        let Some(mut found) = self.listed_namespace(id).await? else { return Ok(None) };
         if !self.is_v3 {
             found = self.get("/v1/console/namespaces", &[("show", "all"), ("namespaceId", id)]).await?;
         }
@@ -141,7 +154,8 @@ impl Server {
     }
 
     /// The releases of a configuration that are stored under one tenant.
-    async fn releases(&self, tenant: &str, [namespace, group, data_id]: &[String; 3]) -> anyhow::Result<Vec<Item>> {
+    async fn releases(&self, tenant: &str, names: &[String; 3]) -> anyhow::Result<Vec<Item>> {
+        let [namespace, group, data_id] = names;
         let key: Params = vec![("tenant", namespace.clone()), ("group", group.clone()), ("dataId", data_id.clone())];
         let v3_names = [("namespaceId", named(namespace)), ("groupName", group), ("dataId", data_id)];
         let read = async |v3_path, selector| match self.is_v3 {
@@ -159,36 +173,65 @@ impl Server {
         notes.extend(["desc", "use", "effect", "schema"].map(|name| (name, text(&formal, &[name]))));
         let addresses =
             GrayRule::parse(&text(&beta, &["grayRule"])).map_or(text(&beta, &["betaIps"]), |rule| rule.clients);
-        let mut releases =
-            vec![(Kind::Config, key.clone(), formal, notes), (Kind::Beta, key, beta, vec![("betaIps", addresses)])];
-        // Only Tandem lists them.
-        let grays = if self.is_tandem { self.get(GRAY, &v3_names).await? } else { Value::Null };
-        for gray in grays.as_array().into_iter().flatten() {
-            let rule = GrayRule::of_row(&text(gray, &["grayName"]), &text(gray, &["grayRule"]));
-            let rule = rule.and_then(|rule| LabelRule::of_tag(&rule.clients));
-            let rule = rule.with_context(|| format!("{} lists a gray release without a rule", self.remote.base))?;
-            let key = v3_names
-                .iter()
-                .map(|(name, value)| (*name, value.to_string()))
-                .chain([("grayName", rule.name.clone())]);
-            let fields =
-                vec![("grayPriority", rule.priority.to_string()), ("grayMatchRuleExp", rule.expression.clone())];
-            releases.push((Kind::Gray, key.collect(), gray.clone(), fields));
-        }
-        let item = |(kind, key, found, mut fields): (Kind, Params, Value, Params)| {
-            let [content, data_key, sum] = ["content", "encryptedDataKey", "md5"].map(|name| text(&found, &[name]));
-            // A plugin at the server has replaced the stored content, of which the sum is.
-            let is_decrypted = !data_key.is_empty() && !sum.is_empty() && md5(content.as_bytes()) != sum;
-            fields.extend([
-                ("content", content),
-                ("encryptedDataKey", data_key),
-                ("appName", text(&found, &["appName"])),
-            ]);
-            let modified_ms =
-                ["modifyTime", "lastModified"].iter().find_map(|name| found[name].as_i64()).filter(|ms| *ms > 0);
-            Item { obstacle: is_decrypted.then_some(DECRYPTED), modified_ms, ..Item::new(kind, key, fields) }
+        let mut items = Vec::new();
+        items.extend(self.release(Item::new(Kind::Config, key.clone(), notes), &formal)?);
+        items.extend(self.release(Item::new(Kind::Beta, key, vec![("betaIps", addresses)]), &beta)?);
+
+        let gray_key = |name: &str| {
+            let parts = v3_names.into_iter().chain([("grayName", name)]);
+            parts.map(|(parameter, value)| (parameter, value.to_owned())).collect()
         };
-        Ok(releases.into_iter().filter(|(_, _, found, _)| !found.is_null()).map(item).collect())
+        let grays = match self.grays(names, &v3_names).await {
+            Ok(grays) => grays,
+            // The ordinary content can still be copied.
+            Err(_) if !self.is_tandem => {
+                items.push(Item { obstacle: Some(NO_GRAYS), ..Item::new(Kind::Gray, gray_key("*"), Vec::new()) });
+                return Ok(items);
+            }
+            Err(error) => return Err(error),
+        };
+        for gray in &grays {
+            items.extend(self.release(of_gray(gray, gray_key(&text(gray, &["grayName"]))), gray)?);
+        }
+        Ok(items)
+    }
+
+    /// Whether it is an official Nacos with releases by labels, which no API lists.
+    pub(super) fn has_unlisted_grays(&self) -> bool {
+        !self.is_tandem && self.version >= Some(Version::V3_2)
+    }
+
+    /// The gray releases of a configuration, apart from its beta release.
+    async fn grays(&self, names: &[String; 3], params: &[(&str, &str)]) -> anyhow::Result<Vec<Value>> {
+        if self.is_tandem {
+            return Ok(self.get(GRAY, params).await?.as_array().cloned().unwrap_or_default());
+        }
+        let mut grays = Vec::new();
+        if self.has_unlisted_grays() {
+            for name in self.gray_names(names).await? {
+                grays.push(self.get(GRAY, &[params, &[("grayName", &name)]].concat()).await?);
+            }
+        }
+        Ok(grays)
+    }
+
+    /// Completes an item with the content of a release, as the server has shown it. `None` if the server has no such release.
+    fn release(&self, mut item: Item, found: &Value) -> Result<Option<Item>, Refused> {
+        if found.is_null() {
+            return Ok(None);
+        }
+        // A server that returns the bare content may return any JSON.
+        if !found["dataId"].is_string() || !found["content"].is_string() {
+            return Err(Refused(format!("{} does not show the details of a configuration", self.remote.base)));
+        }
+        let [content, data_key, sum] = ["content", "encryptedDataKey", "md5"].map(|name| text(found, &[name]));
+        // A plugin at the server has replaced the stored content, of which the sum is.
+        if !data_key.is_empty() && !sum.is_empty() && md5(content.as_bytes()) != sum {
+            item.obstacle = Some(DECRYPTED);
+        }
+        let app_name = text(found, &["appName"]);
+        item.fields.extend([("content", content), ("encryptedDataKey", data_key), ("appName", app_name)]);
+        Ok(Some(item))
     }
 
     async fn service(&self, [namespace, group, name]: &[String; 3]) -> anyhow::Result<Vec<Item>> {
@@ -245,6 +288,15 @@ impl Server {
     }
 }
 
+/// A gray release with its rule, and without its content.
+fn of_gray(gray: &Value, key: Params) -> Item {
+    let rule = GrayRule::of_row(&text(gray, &["grayName"]), &text(gray, &["grayRule"]));
+    let Some(rule) = rule.and_then(|rule| LabelRule::of_tag(&rule.clients)) else {
+        return Item { obstacle: Some(OTHER_RULE), ..Item::new(Kind::Gray, key, Vec::new()) };
+    };
+    Item::new(Kind::Gray, key, vec![("grayPriority", rule.priority.to_string()), ("grayMatchRuleExp", rule.expression)])
+}
+
 fn of_cluster(cluster: &Value, key: Params) -> Item {
     let fields = vec![
         ("healthChecker", sorted(&cluster["healthChecker"], |_| true)),
@@ -271,12 +323,17 @@ fn of_instance(instance: &Value, of_cluster: &Params) -> Option<Item> {
 /// Drops the services and clusters that clients create again when they register: those without persistent instances
 /// and without settings.
 pub(super) fn lasting(mut items: Vec<Item>) -> Vec<Item> {
-    let kept: Vec<_> = items.iter().filter(|item| item.has_settings()).map(|it| (it.kind, it.key.clone())).collect();
-    // An offline instance needs its service, and no cluster.
-    let is_needed = |item: &Item| {
-        let mut below = kept.iter().filter(|(_, key)| key.starts_with(&item.key));
-        below.any(|(kind, _)| *kind != Kind::Offline || item.kind == Kind::Service)
-    };
-    items.retain(|item| item.has_settings() || is_needed(item));
+    // The key of an item begins with the keys of its service and its cluster.
+    const SERVICE_PARTS: usize = 2;
+    const CLUSTER_PARTS: usize = 3;
+    let mut needed = HashSet::new();
+    for item in items.iter().filter(|item| item.has_settings()) {
+        needed.extend(item.key.get(..SERVICE_PARTS).map(<[_]>::to_vec));
+        // An offline instance needs its service, and no cluster.
+        if item.kind != Kind::Offline {
+            needed.extend(item.key.get(..CLUSTER_PARTS).map(<[_]>::to_vec));
+        }
+    }
+    items.retain(|item| item.has_settings() || needed.contains(&item.key));
     items
 }

@@ -1,14 +1,18 @@
 //! One side of a migration: which API it has, its lists, and the writes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use http::StatusCode;
 use serde_json::Value;
+use tandem_common::compat::Version;
+use tokio::sync::Mutex;
 
 use super::item::{Item, Kind};
-use crate::cli::remote::{Call, Remote, shown};
+use crate::cli::failure::describe;
+use crate::cli::remote::{Call, Remote};
+use crate::http::operators::report::Identity;
 
 /// The pauses before a request is repeated that got no response, or that a node could not serve at the moment.
 const PAUSES: [Duration; 3] = [Duration::from_millis(100), Duration::from_secs(1), Duration::from_secs(3)];
@@ -20,7 +24,7 @@ const LIST_MAX: usize = 5_000_000;
 /// A response that concerns one item, and lets the migration go on.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(super) struct Refused(String);
+pub(super) struct Refused(pub(super) String);
 
 /// A running server.
 pub(super) struct Server {
@@ -28,18 +32,38 @@ pub(super) struct Server {
     /// Whether it has the API for administrators of Nacos 3.
     pub(super) is_v3: bool,
     pub(super) is_tandem: bool,
+    /// The version of Nacos that it responds as.
+    pub(super) version: Option<Version>,
+    /// `None` for official Nacos.
+    pub(super) identity: Option<Identity>,
+    /// Its namespaces by their ids, as they were at the beginning of this pass.
+    pub(super) listed_namespaces: Mutex<Option<HashMap<String, Value>>>,
 }
 
 impl Server {
     /// Finds out which API a server has. Only that of 1.x and 2.x is written to.
     pub(super) async fn connect(remote: Remote, is_target: bool) -> anyhow::Result<Self> {
-        let (mut server, mut statuses) = (Server { remote, is_v3: false, is_tandem: false }, Vec::new());
+        let mut server = Server {
+            remote,
+            is_v3: false,
+            is_tandem: false,
+            version: None,
+            identity: None,
+            listed_namespaces: Mutex::default(),
+        };
+        let mut statuses = Vec::new();
         let paths = [("/v3/admin/core/namespace/list", true), ("/v1/console/namespaces", false)];
         for (path, is_v3) in paths.into_iter().skip(usize::from(is_target)) {
             let (status, body) = server.remote.ask(&Call { path, ..Call::default() }).await?;
             if serde_json::from_str::<Value>(&body).is_ok_and(|answer| answer["data"].is_array()) {
                 server.is_v3 = is_v3;
-                server.is_tandem = server.version().await.is_some_and(|(_, is_tandem)| is_tandem);
+                if let Some((version, is_tandem)) = server.read_version().await {
+                    server.version = Some(version);
+                    server.is_tandem = is_tandem;
+                }
+                if server.is_tandem {
+                    server.identity = server.remote.identity().await?;
+                }
                 return Ok(server);
             }
             statuses.push((status, body));
@@ -49,7 +73,21 @@ impl Server {
         }
         let ((status, body), base) = (statuses.pop().unwrap_or_default(), &server.remote.base);
         let kinds = if is_target { "Tandem, or Nacos 1.x or 2.x" } else { "Nacos or Tandem" };
-        bail!("{base} lists no namespaces ({}): name the main port and context path of {kinds}", shown(status, &body))
+        bail!(
+            "{base} lists no namespaces ({}): name the main port and context path of {kinds}",
+            describe(status, &body)
+        )
+    }
+
+    /// A name that stays the same while the server has the same data.
+    pub(super) fn lasting_name(&self) -> &str {
+        self.identity.as_ref().and_then(|identity| identity.data_id.as_deref()).unwrap_or(&self.remote.base)
+    }
+
+    /// Whether both are one process, whatever their URLs.
+    pub(super) fn is_same_as(&self, other: &Server) -> bool {
+        let identities = self.identity.as_ref().zip(other.identity.as_ref());
+        identities.is_some_and(|(own, other)| own.run_id == other.run_id)
     }
 
     async fn ask(&self, call: &Call<'_>) -> anyhow::Result<(StatusCode, String)> {
@@ -68,7 +106,7 @@ impl Server {
     /// Reads something, without the envelope that it may have. `null` if it does not exist.
     pub(super) async fn get(&self, path: &str, params: &[(&str, &str)]) -> anyhow::Result<Value> {
         let (status, body) = self.ask(&Call { path, params, ..Call::default() }).await?;
-        let refused = || Refused(format!("{}{path} answers {}", self.remote.base, shown(status, &body)));
+        let refused = || Refused(format!("{}{path} answers {}", self.remote.base, describe(status, &body)));
         // Nacos 1.x reports a missing service with status 500.
         if status == StatusCode::NOT_FOUND
             || !status.is_success() && body.contains("not found")
@@ -144,7 +182,7 @@ impl Server {
             if status == StatusCode::OK && is_done {
                 return Ok(());
             }
-            refusals.push(format!("{} at {path}", shown(status, &body)));
+            refusals.push(format!("{} at {path}", describe(status, &body)));
         }
         Err(Refused(format!("the target answers {}", refusals.join(", and "))).into())
     }

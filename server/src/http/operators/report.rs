@@ -1,5 +1,5 @@
-//! `GET /v1/core/ops/status` and `/clients`: the state of a node, for `tandem-server status` and `enable-auth`. Official nodes
-//! have no such endpoints.
+//! `GET /v1/core/ops/status`, `/clients` and `/tandem/identity`: the state of a node, for the commands of `tandem-server`.
+//! Official nodes have no such endpoints.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,8 +7,10 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tandem_cluster::member::{Member, MemberState};
 use tandem_common::tasks;
+use tandem_config::releases::md5;
 use tandem_persistent::member::RaftHost;
 
+use crate::home::{self, last_start};
 use crate::http::guard::Resource;
 use crate::http::request::Request;
 use crate::http::response::Response;
@@ -19,6 +21,18 @@ use crate::node::Node;
 pub(crate) const STATUS: &str = "/v1/core/ops/status";
 /// The path of the list of [`Client`]s.
 pub(crate) const CLIENTS: &str = "/v1/core/ops/clients";
+/// The path of the [`Identity`].
+pub(crate) const IDENTITY: &str = "/v1/core/ops/tandem/identity";
+
+/// Tells a node from all others. It needs no login, so that a command can check it before it sends a secret.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Identity {
+    /// A random id of the process.
+    pub(crate) run_id: String,
+    /// A hash of the id of its cluster.
+    pub(crate) data_id: Option<String>,
+}
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -60,7 +74,16 @@ pub(crate) struct Client {
 /// The endpoints.
 pub(crate) fn routes() -> Vec<Route> {
     let routes = [Route::local("GET", STATUS, status), Route::local("GET", CLIENTS, clients).reading_all()];
-    routes.map(|route| route.meant_for(Caller::Operator).reads(Resource::Everything)).into()
+    let mut routes = Vec::from(routes.map(|route| route.meant_for(Caller::Operator).reads(Resource::Everything)));
+    routes.push(Route::local("GET", IDENTITY, identity));
+    routes
+}
+
+fn identity<'a>(node: &'a Arc<Node>, _: &'a Request) -> Answer<'a> {
+    Box::pin(async {
+        let data_id = home::cluster_id(&node.settings.home).map(|id| md5(id.as_bytes()));
+        Response::json(&Identity { run_id: last_start::run_id().to_owned(), data_id })
+    })
 }
 
 fn status<'a>(node: &'a Arc<Node>, _: &'a Request) -> Answer<'a> {
