@@ -9,7 +9,7 @@
 //! - `memory_limit`: refuses the instances of clients when their memory is used up
 //! - `addresses`: which instance an HTTP client means
 //! - [`sessions`]: connections of clients, with their instances
-//! - [`overrides`]: an operator's changes to instances
+//! - [`overrides`]: an operator's changes to instances; `offline`: instances that stay offline until further notice
 //! - [`edits`]: changes of single fields, in the record or as such a layer
 //! - [`services`]: writes to services and their clusters
 //! - `cleaner`: ends empty services, and the changes of instances that have gone
@@ -25,6 +25,7 @@ pub mod edits;
 pub mod forward;
 mod here;
 mod memory_limit;
+mod offline;
 pub mod overrides;
 pub mod permitted;
 mod registrations;

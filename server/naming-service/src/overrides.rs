@@ -1,6 +1,8 @@
 //! An operator's changes to instances: weight, `enabled` and metadata as a layer over what clients register
 //! ([`tandem_naming::model::Override`]). The Raft group keeps them, so they outlast connections, nodes and restarts.
-//! The `cleaner` ends them after their instance has gone.
+//! The `cleaner` ends them after their instance has gone, unless it stays offline (`offline`).
+
+use std::time::Duration;
 
 use tandem_cluster::member::Member;
 use tandem_common::compat::Behaviour;
@@ -87,9 +89,41 @@ impl NamingService {
     /// # Errors
     /// When a member could not hold a layer, or the Raft group does not commit the removal.
     pub async fn remove_override(&self, id: &ServiceId, key: &InstanceKey) -> Result<(), Rejection> {
-        let is_meant = |address: &InstanceKey, _: &Override| address == key;
-        let removal = self.writer()?.remove(id, &is_meant);
+        let writer = self.writer()?;
+        let empty = |_: &InstanceKey, changes: &mut OverrideRecord| {
+            *changes = OverrideRecord::default();
+            if let Some(registered) = self.registered_values(id, key) {
+                (changes.weight, changes.enabled) = registered;
+            }
+            changes.leave_to_client(&[Field::Weight, Field::Enabled]);
+        };
+        let removal = async {
+            // In a cluster of Nacos 2.x or 3.x, members write a removed layer again unless it was empty.
+            writer.edit(id, std::slice::from_ref(key), &empty).await?;
+            writer.remove(id, &|address: &InstanceKey, _: &Override| address == key).await
+        };
         Ok(audit::change(audited::INSTANCE_UPDATE, audited::instance(id, key), removal).await?)
+    }
+
+    /// Deregisters an instance, and removes the layer at its address. The next registration there starts afresh.
+    ///
+    /// # Errors
+    /// As [`Self::deregister`] and [`Self::remove_override`].
+    pub async fn remove_instance(&self, id: &ServiceId, instance: &Instance) -> Result<(), Rejection> {
+        self.deregister(id, instance).await?;
+        if self.stored_override(id, &instance.key()).is_some() {
+            self.remove_override(id, &instance.key()).await?;
+        }
+        Ok(())
+    }
+
+    /// How long a layer outlasts its instance, unless the instance stays offline.
+    pub fn overrides_outlast(&self) -> Duration {
+        self.settings.overrides_outlast
+    }
+
+    pub(crate) fn stored_override(&self, id: &ServiceId, key: &InstanceKey) -> Option<Override> {
+        self.parts.registry.overrides(id)?.get(key).cloned()
     }
 
     /// The weight and `enabled` that a client has registered.
@@ -98,7 +132,7 @@ impl NamingService {
     }
 
     /// Whether all members can tell that a field is left to the client.
-    fn can_leave_to_client(&self) -> bool {
+    pub(crate) fn can_leave_to_client(&self) -> bool {
         self.parts.members.peers().iter().all(Member::is_supported_tandem)
     }
 
@@ -157,7 +191,7 @@ impl NamingService {
 
     /// Weight and `enabled` stay the client's until an operator names them. While a member cannot tell that, they keep their
     /// present values.
-    async fn change(
+    pub(crate) async fn change(
         &self,
         id: &ServiceId,
         addresses: &[InstanceKey],

@@ -2,7 +2,8 @@
 //!
 //! An official member removes the override of an address a minute after any connection with that instance has ended, also
 //! if a newer connection has it (compat/spec/members-2.md §5). This node goes on showing such an override, and writes it
-//! again.
+//! again. It does the same for an instance that stays offline while it is not registered. An override without effect may go,
+//! so an operator empties an override before removing it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -36,7 +37,9 @@ impl Rescue {
     /// Whether the override at an address must stay. If so, it will be written again.
     pub(super) fn keeps(&self, registry: &Registry, id: ServiceId, address: InstanceKey) -> bool {
         let is_registered = registry.get(&id).is_some_and(|service| service.read().record(&address).is_some());
-        let keeps = is_registered && self.is_steady.load(Ordering::Relaxed);
+        let changes = registry.overrides(&id).and_then(|all| all.get(&address).cloned());
+        let is_needed = changes.is_some_and(|changes| changes.stays_offline() || is_registered && changes.has_effect());
+        let keeps = is_needed && self.is_steady.load(Ordering::Relaxed);
         if keeps {
             self.due.lock().push((id, address));
             self.has_due.notify_one();

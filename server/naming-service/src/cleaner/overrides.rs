@@ -3,6 +3,7 @@
 //! | the instance | its changes end |
 //! |---|---|
 //! | is registered | never |
+//! | [stays offline](Override::stays_offline) | never |
 //! | has gone | 60 s after that, or after the last change (`nacos.naming.clean.expired-metadata.expired-time`), as in Nacos 2.x |
 //! | was not registered since the change | after 30 days; Nacos 2.x keeps them for ever |
 
@@ -98,7 +99,8 @@ impl Cleaning<'_> {
         let delay = if self.naming.owns(&id.name) { PERIOD } else { DEPUTY_DELAY };
         let needed = self.naming.settings.overrides_outlast.saturating_add(delay);
         let has_ended = |it: &Watched| {
-            it.since.elapsed() >= needed
+            !it.changes.stays_offline()
+                && it.since.elapsed() >= needed
                 && it.unseen_since_ms.is_none_or(|since| now_ms().saturating_sub(since) > UNSEEN_MAX_MS)
                 && self.certainty.believes(it.since.elapsed(), needed, true)
         };

@@ -3,7 +3,7 @@
 //!
 //! Readers use an [`Override`]. Logs and snapshots hold its [`OverrideRecord`], which always has a weight and a flag. There, a field
 //! that is left to the client has its value once more in the metadata, under a key that readers never see. An official member
-//! serves that value, and ends the mark by changing it.
+//! serves that value, and ends the mark by changing it. Another such key marks an instance that [stays offline](Override::stays_offline).
 
 use std::borrow::Cow;
 
@@ -67,6 +67,16 @@ impl Override {
         &self.metadata
     }
 
+    /// Whether an operator has taken the instance offline until further notice. Such changes do not end with their instance.
+    pub fn stays_offline(&self) -> bool {
+        self.enabled == Some(false) && self.record.metadata.contains_key(STAYS_OFFLINE)
+    }
+
+    /// Whether readers can see anything other than the registration.
+    pub fn has_effect(&self) -> bool {
+        self.weight.is_some() || self.enabled.is_some() || !self.metadata.is_empty()
+    }
+
     /// The stored form.
     pub fn record(&self) -> &OverrideRecord {
         &self.record
@@ -113,6 +123,8 @@ pub enum Field {
 }
 
 const MARK_PREFIX: &str = "tandem.registered.";
+/// It has the prefix of the other marks, so that every release hides it from readers.
+const STAYS_OFFLINE: &str = "tandem.registered.stays-offline";
 
 impl Field {
     fn mark(self) -> &'static str {
@@ -146,9 +158,19 @@ impl OverrideRecord {
         (self.weight, self.metadata) = (weight, self.entries(|key| key != Field::Weight.mark()));
     }
 
-    /// Replaces the registered flag.
+    /// Replaces the registered flag. An instance that stays offline does so until the flag is set to true.
     pub fn set_enabled(&mut self, enabled: bool) {
-        (self.enabled, self.metadata) = (enabled, self.entries(|key| key != Field::Enabled.mark()));
+        self.enabled = enabled;
+        self.metadata = self.entries(|key| key != Field::Enabled.mark());
+        if enabled {
+            self.metadata = self.entries(|key| key != STAYS_OFFLINE);
+        }
+    }
+
+    /// Takes the instance offline until further notice.
+    pub fn keep_offline(&mut self) {
+        self.set_enabled(false);
+        self.metadata.add(&[(STAYS_OFFLINE.to_owned(), "true".to_owned())].into());
     }
 
     /// Replaces the operator's metadata.
@@ -185,8 +207,7 @@ impl ServiceState {
 
     /// The operator's changes at an address, if any of them has an effect.
     pub fn override_at(&self, key: &InstanceKey) -> Option<&Override> {
-        let changes = self.overrides.as_ref()?.get(key)?;
-        (changes.weight.is_some() || changes.enabled.is_some() || !changes.metadata.is_empty()).then_some(changes)
+        self.overrides.as_ref()?.get(key).filter(|changes| changes.has_effect())
     }
 
     /// All instances that readers see.

@@ -10,7 +10,7 @@ use super::service_info::{self, InfoQuery};
 use super::stamps::Stamps;
 use crate::changes::Changes;
 use crate::json::JsonBuffer;
-use crate::model::{Instance, Service, ServiceId};
+use crate::model::{Instance, InstanceKey, Override, Service, ServiceId};
 use crate::registry::Registry;
 
 /// Reads the services of this node.
@@ -51,6 +51,25 @@ impl<'a> Reader<'a> {
     /// All namespaces that were ever used, in order of first use.
     pub fn namespaces(self) -> Vec<SmolStr> {
         self.0.namespaces()
+    }
+
+    /// The addresses of a service that [stay offline](Override::stays_offline) and have no registration now. The service itself
+    /// may have ended.
+    pub fn absent_offline(self, id: &ServiceId) -> Vec<InstanceKey> {
+        let Some(overrides) = self.0.overrides(id) else { return Vec::new() };
+        let offline = overrides.iter().filter(|(_, changes)| changes.stays_offline());
+        let mut addresses: Vec<_> = offline.map(|(key, _)| key.clone()).collect();
+        if let Some(service) = self.get(id) {
+            let state = service.read();
+            addresses.retain(|key| state.record(key).is_none());
+        }
+        addresses
+    }
+
+    /// The services in which an address [stays offline](Override::stays_offline), including those that have ended.
+    pub fn services_with_offline(self) -> Vec<ServiceId> {
+        let all = self.0.all_overrides().into_iter();
+        all.filter(|(_, overrides)| overrides.values().any(Override::stays_offline)).map(|(id, _)| id).collect()
     }
 
     /// Changes whenever a service is created or removed.

@@ -1,0 +1,48 @@
+//! Instances that an operator takes offline until further notice, as the console does.
+//!
+//! `enabled=false` by the APIs ends soon after its instance, because stop hooks send it and the next pod may get the same address.
+//! An operator who takes a faulty instance out of service needs the opposite: it must stay out, however long its repair takes.
+
+use tandem_naming::model::{Field, InstanceKey, Override, OverrideRecord, ServiceId};
+
+use crate::NamingService;
+use crate::edits::Edit;
+use crate::rules::Rejection;
+
+impl NamingService {
+    /// Takes an instance offline until an operator puts it online, whichever API has registered it. While a member follows the
+    /// rules of Nacos 1.4, only the present registration changes: see [`Self::has_later_rules`].
+    ///
+    /// # Errors
+    /// As [`Self::edit`].
+    pub async fn take_offline(&self, id: &ServiceId, key: &InstanceKey) -> Result<(), Rejection> {
+        if !self.has_later_rules() {
+            return self.edit(id, key, Edit { enabled: Some(false), ..Edit::default() }).await;
+        }
+        self.started().await?;
+        self.change(id, std::slice::from_ref(key), &OverrideRecord::keep_offline).await
+    }
+
+    /// Puts an instance online, or lets it be online when it registers again.
+    ///
+    /// # Errors
+    /// As [`Self::edit`].
+    pub async fn put_online(&self, id: &ServiceId, key: &InstanceKey) -> Result<(), Rejection> {
+        if self.is_registered(id, key) {
+            self.edit(id, key, Edit { enabled: Some(true), ..Edit::default() }).await?;
+        } else {
+            let left: &[Field] = if self.can_leave_to_client() { &[Field::Enabled] } else { &[] };
+            let change = |changes: &mut OverrideRecord| {
+                changes.set_enabled(true);
+                changes.leave_to_client(left);
+            };
+            self.change(id, std::slice::from_ref(key), &change).await?;
+        }
+        // An empty layer would go on diverting the changes that `/v1` makes to the registration of a 1.x client.
+        if self.stored_override(id, key).is_some_and(|changes| !changes.has_effect()) {
+            let is_empty = |address: &InstanceKey, changes: &Override| address == key && !changes.has_effect();
+            self.writer()?.remove(id, &is_empty).await?;
+        }
+        Ok(())
+    }
+}
