@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tandem_common::budget::{Asker, Budget, Share};
@@ -21,13 +22,13 @@ const POLL_BYTES: usize = 512;
 /// All held polls.
 #[derive(Debug)]
 pub struct Polls {
+    next_id: AtomicU64,
     held: Mutex<Held>,
     memory: Arc<Budget>,
 }
 
 #[derive(Debug, Default)]
 struct Held {
-    next: u64,
     polls: HashMap<u64, Poll>,
     by_key: HashMap<ConfigKey, Vec<u64>>,
 }
@@ -50,6 +51,19 @@ pub struct Waiting {
 }
 
 impl Waiting {
+    /// The number by which [`Polls::note_read`] finds this poll.
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+
+    /// Registers the poll again under its number, after [`Waiting::changed`] has returned. Returns false when polls take all
+    /// the memory there is for them.
+    pub fn renew(&mut self, probe: &Probe, address: &str, labels: &Labels, asker: Asker) -> bool {
+        let Some(changed) = self.polls.hold(self.id, probe, address, labels, asker) else { return false };
+        self.changed = changed;
+        true
+    }
+
     /// The first of its configurations that changes.
     pub async fn changed(&mut self) -> ConfigKey {
         match (&mut self.changed).await {
@@ -86,17 +100,28 @@ impl Held {
 impl Polls {
     /// No polls, which may take so much memory.
     pub fn new(memory: Arc<Budget>) -> Arc<Self> {
-        Arc::new(Polls { held: Mutex::default(), memory })
+        Arc::new(Polls { next_id: AtomicU64::new(0), held: Mutex::default(), memory })
     }
 
     /// Registers a poll. `None` when polls take all the memory there is for them.
     pub fn wait(self: &Arc<Self>, probe: &Probe, address: &str, labels: &Labels, asker: Asker) -> Option<Waiting> {
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let changed = self.hold(id, probe, address, labels, asker)?;
+        Some(Waiting { polls: Arc::clone(self), id, changed })
+    }
+
+    fn hold(
+        &self,
+        id: u64,
+        probe: &Probe,
+        address: &str,
+        labels: &Labels,
+        asker: Asker,
+    ) -> Option<oneshot::Receiver<ConfigKey>> {
         let texts: usize = probe.iter().map(|(key, md5)| 2 * key.as_str().len() + md5.len() + 64).sum();
         let memory = self.memory.take(asker, POLL_BYTES + texts)?;
         let (answer, changed) = oneshot::channel();
         let mut held = self.held.lock();
-        let id = held.next;
-        held.next += 1;
         let mut keys = Vec::with_capacity(probe.len());
         for (key, md5) in probe {
             // Polls for the same configuration share its name.
@@ -106,7 +131,16 @@ impl Polls {
         }
         let (address, labels) = (address.into(), labels.clone());
         held.polls.insert(id, Poll { address, labels, keys: keys.into(), answer, _memory: memory });
-        Some(Waiting { polls: Arc::clone(self), id, changed })
+        Some(changed)
+    }
+
+    /// Notes that the client of a poll has read the content with this MD5. The Python SDK reports that only minutes later.
+    pub fn note_read(&self, id: u64, key: &ConfigKey, md5: Arc<str>) {
+        let mut held = self.held.lock();
+        let Some(poll) = held.polls.get_mut(&id) else { return };
+        if let Some((_, known_md5)) = poll.keys.iter_mut().find(|(known, _)| known == key) {
+            *known_md5 = md5;
+        }
     }
 
     /// Answers the polls that a change concerns.

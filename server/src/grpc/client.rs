@@ -91,11 +91,20 @@ struct State {
     asked: Option<Instant>,
     /// The clusters of each subscription, and the task of the push that follows it.
     subscriptions: HashMap<ServiceId, (String, Option<AbortOnDropHandle<()>>)>,
-    listeners: HashMap<ConfigKey, AbortOnDropHandle<()>>,
+    listeners: HashMap<ConfigKey, Listener>,
     watches: HashMap<Pattern, AbortOnDropHandle<()>>,
     rights: rights::Rights,
     awaited_metrics: metrics::Awaited,
     has_ended: bool,
+}
+
+/// The client's interest in one configuration.
+#[derive(Debug)]
+struct Listener {
+    /// The number of its poll.
+    poll: u64,
+    /// Tells the client of changes.
+    _task: AbortOnDropHandle<()>,
 }
 
 /// What a client says about itself.
@@ -384,11 +393,16 @@ impl Client {
     }
 
     /// Keeps a task that waits for changes of a configuration, in place of an earlier one.
-    pub(super) fn listen(&self, key: ConfigKey, listener: AbortOnDropHandle<()>) {
+    pub(super) fn listen(&self, key: ConfigKey, poll: u64, task: AbortOnDropHandle<()>) {
         let mut state = self.state.lock();
         if !state.has_ended {
-            state.listeners.insert(key, listener);
+            state.listeners.insert(key, Listener { poll, _task: task });
         }
+    }
+
+    /// The number of the poll by which the client listens to a configuration.
+    pub(super) fn poll_for(&self, key: &ConfigKey) -> Option<u64> {
+        self.state.lock().listeners.get(key).map(|listener| listener.poll)
     }
 
     /// Adds this client to the figures of all, once it is set up.

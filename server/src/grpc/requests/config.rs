@@ -113,10 +113,19 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
     let preferred_tag = request.headers.get(labels::TAG).map_or("", String::as_str);
     let reader = Reader { address: &request.about.address, tag: java::trim(&fields.tag), preferred_tag };
     let configs = configs(request.client)?;
-    let served = configs
-        .for_requester(request.requester(user.as_ref()))
-        .read(&fields.key()?, reader, &request.about.labels)
-        .await?;
+    let key = fields.key()?;
+    let served = configs.for_requester(request.requester(user.as_ref())).read(&key, reader, &request.about.labels).await?;
+    let named = ConfigKey::new(&fields.data_id, &fields.group, &fields.tenant);
+    if reader.tag.is_empty()
+        && let Some(poll) = request.client.poll_for(&named)
+    {
+        let version = served.as_ref().and_then(|served| served.version.as_ref());
+        configs.polls.note_read(
+            poll,
+            &key,
+            version.map(|(_, release, _)| Arc::clone(&release.md5)).unwrap_or_default(),
+        );
+    }
     let Some(Served { file_type, version: Some((kind, release, content)) }) = served else {
         return Err(Refusal::answer(NOT_FOUND, "config data not exist"));
     };
@@ -269,8 +278,9 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
         if !configs.outdated(&probe, &address, &labels).is_empty() {
             changed.push(context);
         }
+        let poll = waiting.id();
         let listener = tasks::spawn({
-            let (configs, listener, named) = (Arc::clone(configs), Arc::downgrade(client), named.clone());
+            let (listener, named) = (Arc::downgrade(client), named.clone());
             let labels = labels.clone();
             async move {
                 let mut waiting = waiting;
@@ -278,14 +288,15 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
                     waiting.changed().await;
                     let Some(client) = listener.upgrade() else { return };
                     // Waits again before the client is told, for the same reason.
-                    let again = configs.polls.wait(&probe, &address, &labels, client.asker);
+                    let waits_again = waiting.renew(&probe, &address, &labels, client.asker);
                     tell(&client, &named, false);
-                    let Some(again) = again else { return };
-                    waiting = again;
+                    if !waits_again {
+                        return;
+                    }
                 }
             }
         });
-        client.listen(named, AbortOnDropHandle::new(listener));
+        client.listen(named, poll, AbortOnDropHandle::new(listener));
     }
     Ok(success_with(&ListenResponse { changed_configs: &changed }))
 }
