@@ -22,8 +22,10 @@ pub enum Policy {
     Abort,
     /// Leave it as it is.
     Skip,
-    /// Publish the new content.
+    /// Publish the new content. An attribute that the new version does not name stays.
     Overwrite,
+    /// Publish the new content, and clear the attributes that the new version does not name.
+    Replace,
 }
 
 impl Policy {
@@ -59,6 +61,16 @@ pub struct Outcome {
     pub left: Vec<Left>,
 }
 
+/// The same version, with an empty text for each attribute that it lacks, and with a type.
+fn naming_every_attribute(mut formal: Formal) -> Formal {
+    let Formal { app_name, config_tags, desc, usage, effect, schema, file_type, .. } = &mut formal;
+    for attribute in [app_name, config_tags, desc, usage, effect, schema] {
+        attribute.get_or_insert_default();
+    }
+    file_type.get_or_insert_with(|| file_type::DEFAULT.to_owned());
+    formal
+}
+
 impl Configs {
     /// Writes configurations one after the other.
     ///
@@ -80,7 +92,8 @@ impl Configs {
             validate::names(&data_id, &group)?;
             validate::content(&formal.content)?;
             let file_type = formal.file_type.clone().or_else(|| file_type::of_data_id(&data_id).map(str::to_owned));
-            match self.store.create(&key, &Formal { file_type, ..formal.clone() }, source).await {
+            let typed = Formal { file_type, ..formal.clone() };
+            match self.store.create(&key, &typed, source).await {
                 Ok(()) => outcome.written += 1,
                 Err(DatabaseError::Duplicate(_)) => match policy {
                     Policy::Abort => {
@@ -95,6 +108,10 @@ impl Configs {
                     }
                     Policy::Overwrite => {
                         self.store.publish(&key, &formal, source).await?;
+                        outcome.written += 1;
+                    }
+                    Policy::Replace => {
+                        self.store.publish(&key, &naming_every_attribute(typed), source).await?;
                         outcome.written += 1;
                     }
                 },

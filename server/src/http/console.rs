@@ -18,6 +18,7 @@ use tandem_config::archive::Layout;
 use tandem_config::key::ConfigKey;
 use tandem_config::labels::Listener;
 use tandem_config::store::search::Search;
+use tandem_config::transfer::Policy;
 use tandem_console::exchange;
 use tandem_console::failure::Failure;
 use tandem_console::host::{Check, Client, Host, Pending};
@@ -237,7 +238,9 @@ impl Host for Serving<'_> {
 
     fn import<'a>(&'a self, user: Option<&'a User>, check: Check<'a>) -> Pending<'a, serde_json::Value> {
         Box::pin(async move {
-            let mut imported = config_transfer::import_checked(self.node, &self.by(user), "ns", check).await?;
+            let request = self.by(user);
+            let mut imported =
+                config_transfer::import_checked(self.node, &request, "ns", check, Policy::Replace).await?;
             if let (Some(rejection), Some(data)) = (imported.rejection, imported.data.as_object_mut()) {
                 let (code, message) = rejection.in_v1();
                 data.extend([("code".to_owned(), code.into()), ("message".to_owned(), message.into())]);

@@ -28,6 +28,8 @@ pub struct Unpacker<R> {
     entries: std::vec::IntoIter<(usize, Imported)>,
     /// The entries that are no configurations.
     pub skipped: Findings,
+    /// Whether its metadata describes each configuration, so that a missing attribute is one that the original lacked.
+    pub has_attributes: bool,
 }
 
 /// A further check of each configuration.
@@ -93,7 +95,10 @@ impl<R: Read + Seek> Unpacker<R> {
             (Some(why), ..) => Err(Refusal { why, findings: faults.findings }),
             (None, true, 0) => Err(Unusable::Empty.into()),
             (None, true, _) => Err(Refusal { why: Unusable::Name, findings: skipped }),
-            (None, false, _) => Ok(Unpacker { archive, entries: entries.into_iter(), skipped }),
+            (None, false, _) => {
+                let has_attributes = matches!(meta, Meta::V2(_));
+                Ok(Unpacker { archive, entries: entries.into_iter(), skipped, has_attributes })
+            }
         }
     }
 }

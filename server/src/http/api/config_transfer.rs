@@ -191,26 +191,28 @@ pub(in crate::http) async fn import_into(
     request: &Request,
     namespace: &str,
 ) -> Result<Transferred, ApiError> {
-    import_checked(node, request, namespace, &|_, _| Ok(())).await
+    import_checked(node, request, namespace, &|_, _| Ok(()), Policy::Overwrite).await
 }
 
-/// The same, if every configuration passes a further check.
+/// The same, if every configuration passes a further check. `overwriting` is the meaning of the policy `OVERWRITE` for an
+/// archive with attributes.
 pub(in crate::http) async fn import_checked(
     node: &Node,
     request: &Request,
     namespace: &str,
     check: Check<'_>,
+    overwriting: Policy,
 ) -> Result<Transferred, ApiError> {
     let mut params = request.params.clone();
     match request.upload.as_ref().and_then(|upload| upload.take()) {
         Some(pieces) => {
             let _turn = node.large_transfer()?;
             let file = config_upload::receive(node, request, pieces, (&mut params, namespace)).await?;
-            import_file(node, request, (&params, namespace), file.map(BufReader::new), check).await
+            import_file(node, request, (&params, namespace), file.map(BufReader::new), check, overwriting).await
         }
         None => {
             let file = form::file(request.header("content-type"), &request.body, "file");
-            import_file(node, request, (&params, namespace), file.map(Cursor::new), check).await
+            import_file(node, request, (&params, namespace), file.map(Cursor::new), check, overwriting).await
         }
     }
 }
@@ -221,6 +223,7 @@ async fn import_file(
     (params, namespace): (&Params, &str),
     file: Option<impl Read + Seek + Send>,
     check: Check<'_>,
+    overwriting: Policy,
 ) -> Result<Transferred, ApiError> {
     let policy = policy(params.spring_optional("policy", ""))?;
     let Some(file) = file else { return transferred(Some(Rejection::NoData), json!({})) };
@@ -248,6 +251,7 @@ async fn import_file(
         (None, Ok(unpacker)) => unpacker,
         (None, Err(refusal)) => return refused_archive(&refusal),
     };
+    let policy = if policy == Policy::Overwrite && unpacker.has_attributes { overwriting } else { policy };
     let skipped = std::mem::take(&mut unpacker.skipped);
     let unreadable = |_| ConfigError::Refused("the archive cannot be read any more".to_owned());
     let mut imported = unpacker.map(|config| config.map(stored).map_err(unreadable));
