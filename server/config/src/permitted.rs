@@ -20,7 +20,7 @@ use super::key::ConfigKey;
 use super::labels::{self, LabelRule, Labels};
 use super::publish::Publication;
 use super::releases::{Item, Reader};
-use super::store::history::Change;
+use super::store::history::{Change, Entries};
 use super::store::names::Named;
 use super::store::search::{Detail, Exported, Listed, Search, Summary};
 use super::store::write::{Formal, Source, Special};
@@ -130,9 +130,9 @@ impl Permitted<'_> {
     }
 
     /// A page of the changes of a configuration.
-    pub async fn changes(self, key: &ConfigKey, page: i32, size: i32) -> Result<Page<Change>> {
+    pub async fn changes(self, key: &ConfigKey, entries: Entries, page: i32, size: i32) -> Result<Page<Change>> {
         self.check(key, Action::Read)?;
-        let changes = self.configs.store.changes(key, page, size).await?;
+        let changes = self.configs.store.changes(key, entries, page, size).await?;
         // The collation of a database server may take another spelling of a group for the same.
         if let Some(barred) = changes.page_items.iter().map(Change::key).find(|it| self.requester.is_barred_from(it)) {
             self.check(&barred, Action::Read)?;
@@ -141,8 +141,9 @@ impl Permitted<'_> {
     }
 
     /// A change with its content, by the id of the change.
-    pub async fn change(self, nid: i64) -> Result<Option<Change>> {
-        self.readable(self.configs.store.change_with_content(nid).await?)
+    pub async fn change(self, nid: i64, entries: Entries) -> Result<Option<Change>> {
+        let found = self.configs.store.change_with_content(nid).await?;
+        self.readable(found.filter(|change| entries.includes(change)))
     }
 
     /// The latest change of the configuration with this id.

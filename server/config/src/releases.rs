@@ -7,6 +7,7 @@
 //! | by labels | whose rule matches the client ([`super::labels`]), unless it asks for a tag and nothing else | whose rule matches |
 //! | formal | unless the client asks for a tag and nothing else | always |
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -15,6 +16,7 @@ pub use tandem_database::statement::md5;
 
 use super::labels::{self, LabelRule, Labels};
 use super::notices::Kind;
+use super::store::write::Special;
 
 /// The client that reads a configuration.
 #[derive(Debug, Clone, Copy)]
@@ -38,6 +40,13 @@ pub struct Release {
     pub modified_ms: i64,
     /// `encryptedDataKey`, if a client has encrypted the content.
     pub data_key: Option<Arc<str>>,
+}
+
+impl Release {
+    /// Its content as a text; empty if the content is not in memory.
+    pub fn text(&self) -> Cow<'_, str> {
+        String::from_utf8_lossy(self.content.as_deref().unwrap_or_default())
+    }
 }
 
 /// All versions of one configuration.
@@ -118,6 +127,15 @@ impl Item {
     /// The release by labels with this name.
     pub fn named(&self, name: &str) -> Option<(&LabelRule, &Release)> {
         self.by_labels.iter().find(|(rule, _)| rule.name == name)
+    }
+
+    /// The present release with the name of this one, whichever clients it has now.
+    pub fn release_named_like(&self, special: &Special) -> Option<&Release> {
+        match special {
+            Special::Beta(_) => self.beta.as_ref().map(|(release, _)| release),
+            Special::Tag(tag) => self.tags.get(tag),
+            Special::Labels(rule) => self.named(&rule.name).map(|(_, release)| release),
+        }
     }
 
     /// Which of the releases by tags and by labels this one is.

@@ -1,5 +1,6 @@
 use super::*;
 use crate::publish::Publication;
+use crate::store::history::Entries;
 use crate::store::search::Search;
 use crate::store::write::Formal;
 
@@ -83,7 +84,7 @@ async fn history_holds_the_first_content_and_every_former_one() {
     configs.remove(&key, &source(9)).await.unwrap();
     configs.remove(&key, &source(9)).await.unwrap();
     assert_eq!(read(&configs, "a", ANYBODY).await, None);
-    let changes = configs.store.changes(&key, 1, 10).await.unwrap();
+    let changes = configs.store.changes(&key, Entries::Formal, 1, 10).await.unwrap();
     assert_eq!((changes.total_count, changes.page_items.len()), (4, 4));
     let mut contents = Vec::new();
     for nid in 1..=4 {
@@ -92,7 +93,7 @@ async fn history_holds_the_first_content_and_every_former_one() {
     }
     assert_eq!(contents, ["I1", "U1", "U2", "D3"]);
     configs.store.clean_history(2).await.unwrap();
-    assert_eq!(configs.store.changes(&key, 1, 10).await.unwrap().total_count, 2);
+    assert_eq!(configs.store.changes(&key, Entries::Formal, 1, 10).await.unwrap().total_count, 2);
 }
 
 #[tokio::test]
@@ -203,7 +204,7 @@ async fn publications_at_once_leave_what_the_database_has() {
     let key = ConfigKey::new("a", "G", "");
     let stored = configs.store.item(&key).await.unwrap();
     assert_eq!(*configs.cache.get(&key).unwrap(), stored);
-    assert_eq!(configs.store.changes(&key, 1, 1).await.unwrap().total_count, 50);
+    assert_eq!(configs.store.changes(&key, Entries::Formal, 1, 1).await.unwrap().total_count, 50);
 }
 
 #[tokio::test]

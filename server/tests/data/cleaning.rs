@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::clients::{Api, PASSWORD, Sdk, closed_node};
+use super::clients::{Api, PASSWORD, Sdk, anybody, closed_node};
 use super::kinds::Kind;
 use super::node::{Node, standalone_with};
 use super::relay::{Relay, behind_relays};
@@ -24,10 +24,6 @@ const HASTY: [&str; 4] = [
 ];
 /// Longer than a node takes to believe the absence of a member's clients, and then to remove settings.
 const BEYOND_DOUBT: Duration = Duration::from_secs(25);
-
-fn anybody(node: &Node) -> Api<'_> {
-    Api { node, token: String::new() }
-}
 
 /// Gives six services a client at this node, a threshold, and takes the instance offline.
 fn operate(node: &Node) -> Sdk {

@@ -33,6 +33,11 @@ pub(super) struct Api<'a> {
     pub(super) token: String,
 }
 
+/// The API of a node without authentication.
+pub(super) fn anybody(node: &Node) -> Api<'_> {
+    Api { node, token: String::new() }
+}
+
 impl<'a> Api<'a> {
     pub(super) fn log_in(node: &'a Node, name: &str, password: &str) -> Self {
         let form = encoded(&[("username", name), ("password", password)]);
@@ -87,6 +92,26 @@ impl<'a> Api<'a> {
     pub(super) fn publish(&self, namespace: &str, data_id: &str, content: &str) {
         let params = [("tenant", namespace), ("dataId", data_id), ("group", "DEFAULT_GROUP"), ("content", content)];
         self.done("POST /v1/cs/configs", &params);
+    }
+
+    /// Publishes a beta in the default namespace.
+    pub(super) fn publish_beta(&self, data_id: &str, content: &str, addresses: &str) {
+        let params =
+            [("dataId", data_id), ("group", "DEFAULT_GROUP"), ("content", content), ("accessToken", &self.token)];
+        let line = format!("POST /v1/cs/configs?{}", encoded(&params));
+        assert_eq!(self.node.call(&line, &format!("betaIps: {addresses}"), b"").0, 200);
+    }
+
+    /// Publishes a gray release in the default namespace.
+    pub(super) fn publish_gray(&self, data_id: &str, content: &str, name: &str, rule: &str) {
+        let named = [("dataId", data_id), ("groupName", "DEFAULT_GROUP"), ("grayName", name), ("grayRuleExp", rule)];
+        self.done("POST /v3/admin/cs/config/gray", &[&named[..], &[("content", content)]].concat());
+    }
+
+    /// The `data` in a response of `/v2` or `/v3`.
+    pub(super) fn data(&self, path: &str, params: &[(&str, &str)]) -> Value {
+        let (_, body) = self.ask(&format!("GET {path}"), params);
+        serde_json::from_str::<Value>(&body).unwrap_or_default()["data"].clone()
     }
 
     pub(super) fn read(&self, namespace: &str, data_id: &str) -> Option<String> {

@@ -59,6 +59,7 @@ mod ports;
 mod postgres;
 mod reach;
 mod relay;
+mod release_history;
 mod released;
 mod restarts;
 mod rotation;

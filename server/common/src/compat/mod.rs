@@ -8,6 +8,7 @@
 //! | 2.2 | the paths by which members of 1.x inform and inspect each other are gone | they are served |
 //! | 2.2 | lists of users, roles and permissions need `search`, and an entry of the history its configuration | neither |
 //! | 2.3 | names have the alphabets and lengths of [`Parameter`], and metadata has a limit | wider limits |
+//! | 2.5 | the history of `/v1` and `/v2` has beta and gray releases | it has only contents for all clients |
 //! | 3.0 | operators must log in, unless a setting says otherwise | nobody must |
 //! | 3.0 | of `/v1` and `/v2`, only the [`Api`] of clients is served, unless a setting says otherwise | all are served |
 //! | 3.0 | the console has a port of its own, with `/v3/console` | there is no such port |
@@ -22,6 +23,7 @@
 //! | 3.2 | cards of agents also have the fields of A2A 1.0, and clients are told so | they have the fields that were sent |
 //! | 3.2 | the name of an MCP server has up to 128 characters, also `.` and `/` | 64, and neither |
 //! | 3.3 | a deletion or a clone by ids that names no source namespace stays within the default or the target namespace | ids of all namespaces count |
+//! | 3.3 | a client's release of an MCP version becomes the latest only with `is_latest` | unless `is_latest` is false |
 //! | 3.3 | clients must log in, unless a setting says otherwise | they need not |
 //! | 3.3 | every lock needs a permission | only a lock with an owner does |
 //!
@@ -143,6 +145,8 @@ pub enum Behaviour {
     ClientsLogIn,
     ReportsByGrpc,
     GrayNames,
+    GrayHistory,
+    ExplicitLatestMcpVersion,
     MembersSendIdentity,
     PublicTenant,
     Locks,
@@ -182,7 +186,8 @@ impl Behaviour {
             Behaviour::RenamedFields => [3, 1, 0],
             Behaviour::ClientsLogIn | Behaviour::LockPermissions => [3, 3, 0],
             Behaviour::ReportsByGrpc => [2, 2, 1],
-            Behaviour::GrayNames => [2, 5, 0],
+            Behaviour::GrayNames | Behaviour::GrayHistory => [2, 5, 0],
+            Behaviour::ExplicitLatestMcpVersion => [3, 3, 0],
             Behaviour::MembersSendIdentity | Behaviour::PublicTenant | Behaviour::Locks => [3, 0, 0],
             Behaviour::UnknownMembers => [3, 2, 0],
             Behaviour::ZoneOfJvm => [2, 1, 0],

@@ -45,6 +45,9 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn attributes_of(&self, change: &Change) -> Result<Option<String>, DatabaseError> {
+        if let Some(release) = &change.release {
+            return Ok(Some(release.ext_info.clone()));
+        }
         let nid = change.id.parse().unwrap_or(i64::MAX);
         let own = sql("SELECT ext_info AS attributes FROM his_config_info WHERE nid = ? AND ext_info <> ''").bind(nid);
         let kept = format!(

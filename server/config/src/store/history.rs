@@ -1,10 +1,13 @@
-//! Former versions (compat/spec/config-auth-console.md §2.9). `write` adds the entries.
+//! Former versions (compat/spec/config-auth-console.md §2.9). `write` and `release_history` add the entries.
 
 use serde::Serialize;
+use tandem_common::compat::{Behaviour, Compat};
 use tandem_database::page::Page;
-use tandem_database::{DatabaseError, Row, sql};
+use tandem_database::{DatabaseError, Row, Statement, sql};
 
 use super::attributes::KEPT;
+pub use super::release_history::ReleaseEntry;
+use super::release_history::{HIDDEN_TENANT, parse_hidden};
 use super::twin::NO_REPETITION;
 use super::write::placeholders;
 use super::{KEY, Store, number};
@@ -16,8 +19,53 @@ const CLEAN_MAX: i64 = 1_000;
 /// Maximum number of deletions that are listed.
 const DELETIONS_MAX: i64 = 10_000;
 
+/// Maximum number of entries of other releases among which the next entry of a release is found.
+const SKIPPED_MAX: i64 = 10_000;
+
 const COLUMNS: &str = "nid, data_id, group_id, tenant_id, app_name, src_ip, src_user, op_type, \
                        TO_MILLIS(gmt_create) AS created, TO_MILLIS(gmt_modified) AS modified";
+
+/// The entries of the history that a reader gets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Entries {
+    /// Only those of the content for all clients.
+    Formal,
+    /// Also those of beta, tag and gray releases.
+    All,
+}
+
+impl Entries {
+    /// The entries for `/v1` and `/v2`. A tool for an earlier Nacos would roll a gray content back to all clients.
+    pub fn of_earlier_apis(compat: &Compat) -> Self {
+        if compat.has(Behaviour::GrayHistory) { Entries::All } else { Entries::Formal }
+    }
+
+    pub(crate) fn includes(self, change: &Change) -> bool {
+        self == Entries::All || change.release.is_none()
+    }
+}
+
+/// A condition for rows of the history, with the values of its placeholders.
+struct Condition {
+    text: String,
+    values: Vec<String>,
+}
+
+impl Condition {
+    fn or(self, other: Condition) -> Condition {
+        Condition { text: format!("({} OR {})", self.text, other.text), values: [self.values, other.values].concat() }
+    }
+
+    /// The statement that begins with `verb`, for these rows.
+    fn statement(&self, verb: &str) -> Statement {
+        sql(format!("{verb} FROM his_config_info WHERE {}", self.text)).bind_all(&self.values)
+    }
+
+    /// The query for these rows, without those that only repeat another one.
+    fn select(&self, columns: &str) -> Statement {
+        self.statement(&format!("SELECT {columns}")).and(NO_REPETITION)
+    }
+}
 
 /// A change of a configuration. The content is what it was before, or the first one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -39,6 +87,9 @@ pub struct Change {
     pub last_modified_time: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub encrypted_data_key: String,
+    /// The release for some clients that changed. `None` for a change of the content for all clients.
+    #[serde(flatten)]
+    pub release: Option<ReleaseEntry>,
     /// `created_time` and `last_modified_time` in ms since the epoch.
     #[serde(skip)]
     pub times_ms: [i64; 2],
@@ -59,6 +110,16 @@ impl Change {
         }
     }
 
+    /// The official name of the release that changed. It is empty for the content for all clients.
+    pub fn gray_name(&self) -> &str {
+        self.release.as_ref().map_or("", |release| &release.gray_name)
+    }
+
+    /// The official `publishType`.
+    pub fn publish_type(&self) -> &'static str {
+        if self.release.is_some() { "gray" } else { "formal" }
+    }
+
     /// The configuration that changed.
     pub fn key(&self) -> ConfigKey {
         ConfigKey::new(&self.data_id, &self.group, &self.tenant)
@@ -70,15 +131,51 @@ impl Store {
     ///
     /// # Errors
     /// Those of the database.
-    pub async fn changes(&self, key: &ConfigKey, page: i32, size: i32) -> Result<Page<Change>, DatabaseError> {
-        let (condition, values) = self.any_spelling(key);
-        let formal = self.only_formal();
-        let select = |what: &str| {
-            sql(format!("SELECT {what} FROM his_config_info WHERE {condition}{formal}{NO_REPETITION}"))
-                .bind_all(&values)
+    pub async fn changes(
+        &self,
+        key: &ConfigKey,
+        entries: Entries,
+        page: i32,
+        size: i32,
+    ) -> Result<Page<Change>, DatabaseError> {
+        let condition = match entries {
+            Entries::Formal => self.formal_entries(key),
+            Entries::All => self.formal_entries(key).or(self.release_entries(key)),
         };
-        let (count, rows) = (select("count(*) AS total"), select(COLUMNS).and(" ORDER BY nid DESC"));
-        self.database.page(count, rows, page, size, |row| self.change(row, None)).await
+        let rows = condition.select(&self.history_columns()).and(" ORDER BY nid DESC");
+        self.database.page(condition.select("count(*) AS total"), rows, page, size, |row| self.change(row, None)).await
+    }
+
+    /// The entries of a configuration's content for all clients.
+    fn formal_entries(&self, key: &ConfigKey) -> Condition {
+        let (text, values) = self.any_spelling(key);
+        Condition { text: text + self.only_formal(), values }
+    }
+
+    /// The entries of its releases for some clients. Tables with columns for them can have hidden ones from a backup.
+    fn release_entries(&self, key: &ConfigKey) -> Condition {
+        let hidden = self.hidden_rows(key, HIDDEN_TENANT);
+        if !self.layout().has_gray_history {
+            return hidden;
+        }
+        let (text, values) = self.any_spelling(key);
+        hidden.or(Condition { text: text + " AND publish_type = 'gray'", values })
+    }
+
+    /// The rows of a configuration under a tenant that no client can have. They have the namespace as their application.
+    fn hidden_rows(&self, key: &ConfigKey, tenant: &str) -> Condition {
+        let [data_id, group, namespace] = self.normal(key).parts();
+        let text = format!("{KEY} AND COALESCE(app_name, '') = ?");
+        Condition { text, values: vec![data_id, group, tenant.to_owned(), namespace] }
+    }
+
+    /// The columns that [`Store::change`] reads.
+    fn history_columns(&self) -> String {
+        let ext_info = if self.layout().has_gray_entries() { "COALESCE(ext_info, '')" } else { "''" };
+        match self.layout().has_gray_history {
+            true => format!("{COLUMNS}, CASE WHEN publish_type = 'gray' THEN {ext_info} END AS gray_info"),
+            false => format!("{COLUMNS}, NULL AS gray_info"),
+        }
     }
 
     /// The latest 10,000 deletions in a namespace, the latest first, without their contents.
@@ -88,30 +185,32 @@ impl Store {
     pub async fn deletions(&self, tenant: &str) -> Result<Vec<Change>, DatabaseError> {
         let (tenants, formal) = (self.layout().spellings(tenant), self.only_formal());
         let text = format!(
-            "SELECT {COLUMNS} FROM his_config_info WHERE op_type LIKE 'D%' AND tenant_id IN ({}){formal} ORDER BY nid DESC LIMIT ?",
+            "SELECT {} FROM his_config_info WHERE op_type LIKE 'D%' AND tenant_id IN ({}){formal} ORDER BY nid DESC LIMIT ?",
+            self.history_columns(),
             placeholders(tenants.len())
         );
         let rows = self.database.query(sql(text).bind_all(tenants).bind(DELETIONS_MAX)).await?;
         rows.iter().map(|row| self.change(row, None)).collect()
     }
 
-    /// The change of the same configuration that followed this one, with its content.
+    /// The change of the same configuration and release that followed this one, with its content.
     ///
     /// # Errors
     /// Those of the database.
     pub async fn change_after(&self, change: &Change) -> Result<Option<Change>, DatabaseError> {
-        let ((condition, values), formal) = (self.any_spelling(&change.key()), self.only_formal());
-        let text = format!(
-            "SELECT nid FROM his_config_info WHERE {condition}{formal}{NO_REPETITION} AND nid > ? ORDER BY nid LIMIT 1"
-        );
-        let next = self.database.query(sql(text).bind_all(&values).bind(change.id.parse().unwrap_or(i64::MAX))).await?;
-        match next.first() {
-            Some(row) => self.change_with_content(row.integer("nid")?).await,
-            None => Ok(None),
+        let (condition, limit) = match change.release {
+            Some(_) => (self.release_entries(&change.key()), SKIPPED_MAX),
+            None => (self.formal_entries(&change.key()), 1),
+        };
+        let later = condition.select(&self.history_columns()).and(" AND nid > ? ORDER BY nid LIMIT ?");
+        for row in self.database.query(later.bind(change.id.parse().unwrap_or(i64::MAX)).bind(limit)).await? {
+            if self.change(&row, None)?.gray_name() == change.gray_name() {
+                return self.change_with_content(row.integer("nid")?).await;
+            }
         }
+        Ok(None)
     }
 
-    /// The API of 1.x would roll a gray content back to all clients.
     fn only_formal(&self) -> &'static str {
         if self.layout().has_gray_history { " AND COALESCE(publish_type, '') <> 'gray'" } else { "" }
     }
@@ -129,13 +228,19 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn latest_change(&self, id: i64) -> Result<Option<Change>, DatabaseError> {
-        self.one(&format!("id = ?{} ORDER BY nid DESC LIMIT 1", self.only_formal()), id).await
+        self.one(
+            &format!("id = ?{} AND tenant_id <> '{HIDDEN_TENANT}' ORDER BY nid DESC LIMIT 1", self.only_formal()),
+            id,
+        )
+        .await
     }
 
     async fn one(&self, condition: &str, id: i64) -> Result<Option<Change>, DatabaseError> {
         let data_key = self.layout().key_of("his_config_info");
         let text = format!(
-            "SELECT {COLUMNS}, content, md5, {data_key} AS data_key FROM his_config_info WHERE COALESCE(op_type, '') <> 'A' AND {condition}"
+            "SELECT {}, content, md5, {data_key} AS data_key FROM his_config_info \
+             WHERE (COALESCE(op_type, '') <> 'A' OR tenant_id = '{HIDDEN_TENANT}') AND {condition}",
+            self.history_columns()
         );
         let rows = self.database.query(sql(text).bind(id)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
@@ -148,25 +253,47 @@ impl Store {
         let text = |column| row.text(column).map(|text| text.to_string());
         let optional = |column| row.optional(column).map(|text| text.map(|text| text.to_string()));
         let (content, md5) = content.unwrap_or_default();
-        let operation = text("op_type")?;
-        Ok(Change {
+        let [data_id, group, tenant] = self.key_of_entry(row)?.parts();
+        let mut change = Change {
             id: row.integer("nid")?.to_string(),
             last_id: -1,
-            data_id: text("data_id")?,
-            group: text("group_id")?,
-            tenant: self.layout().namespace(&text("tenant_id")?).to_owned(),
+            data_id,
+            group,
+            tenant,
             app_name: text("app_name")?,
             md5,
             content,
             src_ip: optional("src_ip")?,
             src_user: optional("src_user")?,
-            // The official embedded database fills the column with blanks, MySQL does not.
-            op_type: if self.database.is_shared() { operation } else { format!("{operation:<10}") },
+            op_type: text("op_type")?,
             created_time: self.database.local_time(row.integer("created")?),
             last_modified_time: self.database.local_time(row.integer("modified")?),
             encrypted_data_key: String::new(),
+            release: optional("gray_info")?.map(|ext_info| ReleaseEntry::of_ext_info(&ext_info)),
             times_ms: [row.integer("created")?, row.integer("modified")?],
-        })
+        };
+        if text("tenant_id")? == HIDDEN_TENANT {
+            let (header, release) = parse_hidden(&text("src_user")?)?;
+            change.op_type = header.operation;
+            change.src_user = header.user;
+            change.release = Some(release);
+            change.app_name.clear();
+        }
+        // The official embedded database fills the column with blanks, MySQL does not.
+        if !self.database.is_shared() {
+            change.op_type = format!("{:<10}", change.op_type);
+        }
+        Ok(change)
+    }
+
+    /// The configuration of an entry.
+    fn key_of_entry(&self, row: &Row) -> Result<ConfigKey, DatabaseError> {
+        match &*row.text("tenant_id")? {
+            HIDDEN_TENANT | KEPT => {
+                Ok(ConfigKey::new(&row.text("data_id")?, &row.text("group_id")?, &row.text("app_name")?))
+            }
+            _ => self.key(row),
+        }
     }
 
     /// Names of the configurations that changed after the history entry `after`, with the ids of the entries.
@@ -174,9 +301,9 @@ impl Store {
     /// # Errors
     /// Those of the database.
     pub async fn changed_after(&self, after: i64, max: i64) -> Result<Vec<(i64, ConfigKey)>, DatabaseError> {
-        let text = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info WHERE nid > ? ORDER BY nid LIMIT ?";
+        let text = "SELECT nid, data_id, group_id, tenant_id, app_name FROM his_config_info WHERE nid > ? ORDER BY nid LIMIT ?";
         let rows = self.database.query(sql(text).bind(after).bind(max)).await?;
-        rows.iter().map(|row| Ok((row.integer("nid")?, self.key(row)?))).collect()
+        rows.iter().map(|row| Ok((row.integer("nid")?, self.key_of_entry(row)?))).collect()
     }
 
     /// Id of the latest history entry; 0 without any.
@@ -202,22 +329,22 @@ impl Store {
         Ok(())
     }
 
-    /// Removes all but the latest `kept` entries of a configuration, a part of them at a time.
+    /// Removes all but the latest `kept` entries of a configuration's content for all clients, and as many of its releases for
+    /// some clients. They are counted apart, so that many betas cannot displace the versions that a rollback needs.
     pub(crate) async fn trim_history(&self, key: &ConfigKey, kept: u32) -> Result<(), DatabaseError> {
-        let (condition, values) = self.any_spelling(key);
-        let statement = |verb: &str| sql(format!("{verb} FROM his_config_info WHERE {condition}")).bind_all(&values);
-        let beyond = statement("SELECT nid").and(NO_REPETITION).and(self.only_formal());
-        let beyond = beyond.and(" ORDER BY nid DESC LIMIT ? OFFSET ?").bind(i64::from(i32::MAX));
+        let with_attributes = self.formal_entries(key).or(self.hidden_rows(key, KEPT));
+        self.trim(&self.formal_entries(key), &with_attributes, kept).await?;
+        let releases = self.release_entries(key);
+        self.trim(&releases, &releases, kept).await
+    }
+
+    /// Deletes the `removed` rows up to the newest `counted` one that is not among the latest `kept`, a part of them at a time.
+    async fn trim(&self, counted: &Condition, removed: &Condition, kept: u32) -> Result<(), DatabaseError> {
+        let beyond = counted.select("nid").and(" ORDER BY nid DESC LIMIT ? OFFSET ?").bind(i64::from(i32::MAX));
         let beyond = self.database.query(beyond.bind(i64::from(kept))).await?;
         for newest in beyond.rchunks(CLEAN_MAX as usize).filter_map(<[Row]>::first) {
-            let [data_id, group, namespace] = self.normal(key).parts();
-            let kept = sql(format!("DELETE FROM his_config_info WHERE {KEY} AND app_name = ?"))
-                .bind(data_id)
-                .bind(group)
-                .bind(KEPT);
-            let nid = newest.integer("nid")?;
-            let deletions = [statement("DELETE"), kept.bind(namespace)].map(|it| it.and(" AND nid <= ?").bind(nid));
-            self.database.write(deletions.into()).await?;
+            let deletion = removed.statement("DELETE").and(" AND nid <= ?").bind(newest.integer("nid")?);
+            self.database.write(vec![deletion]).await?;
         }
         Ok(())
     }

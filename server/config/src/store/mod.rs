@@ -8,7 +8,8 @@
 //! - `place`: the rows of a configuration in the layout of this database; `twin`: the second one in the default namespace
 //! - `dating`: the time of a row
 //! - [`search`]: lists, details, export; `names`: searches in memory
-//! - [`history`]: former versions; `attributes`: their types, descriptions and tags
+//! - [`history`]: former versions; `attributes`: their types, descriptions and tags; `release_history`: those of beta and
+//!   gray releases
 //! - [`capacity`]: limits and use of groups and namespaces
 //! - `read`: the versions of one configuration, or of all, for the cache
 
@@ -20,6 +21,7 @@ pub mod history;
 pub(crate) mod names;
 mod place;
 mod read;
+mod release_history;
 pub(crate) mod remove;
 mod room;
 pub mod search;

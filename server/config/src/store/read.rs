@@ -22,7 +22,7 @@ const PART_BYTES: i64 = 4 << 20;
 const KEPT_BYTES_MAX: i64 = 32 << 20;
 
 const FORMAL: &str = "config_info";
-const BETA: &str = "config_info_beta";
+pub(super) const BETA: &str = "config_info_beta";
 pub(super) const TAG: &str = "config_info_tag";
 const TABLES: [&str; 4] = [FORMAL, BETA, TAG, GRAY];
 /// The columns of every kind of release, besides its content.

@@ -64,6 +64,7 @@ impl Store {
         }
         if !self.database.is_shared() {
             // This replica may not know all releases yet. Its members need no notices.
+            statements.extend(self.recorder(&place.key, false).await?.record_removal_of_all(&place.key, source));
             let tables = ["config_info_beta", "config_info_tag"];
             statements.extend(tables.map(|table| of_key(sql(format!("DELETE FROM {table} {condition}")), &place.key)));
             return Ok((statements, Vec::new()));

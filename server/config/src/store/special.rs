@@ -1,10 +1,9 @@
 //! Publishes and removes beta and tag releases. A database that was upgraded to Nacos 2.5 has two kinds of tables for
-//! them. Official nodes write to both, and so does this node. Only the newer table has a history. A release by labels is
-//! only in the newer table, or among the tag releases of the embedded database ([`tandem_database::label_rule`]).
+//! them. Official nodes write to both, and so does this node. A release by labels is only in the newer table, or
+//! among the tag releases of the embedded database ([`tandem_database::label_rule`]).
 
 use std::sync::Arc;
 
-use serde::Serialize;
 use tandem_database::layout::{GRAY, GrayRule};
 use tandem_database::{DatabaseError, Row, Statement, Value, sql};
 
@@ -27,20 +26,13 @@ pub(super) struct ReleaseRow {
     pub(super) values: Vec<String>,
     /// The columns that tell its clients, with their values.
     pub(super) clients: Vec<(&'static str, Value)>,
-    source: Source,
-}
-
-/// The column `ext_info` in the history of a gray release.
-#[derive(Serialize)]
-struct GrayEntry<'a> {
-    gray_name: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    src_user: Option<&'a str>,
-    gray_rule: &'a str,
+    pub(super) source: Source,
+    /// Whether it stands for the release in a history that has one entry for all its rows.
+    pub(super) is_main: bool,
 }
 
 impl Special {
-    fn rule(&self) -> GrayRule {
+    pub(super) fn rule(&self) -> GrayRule {
         match self {
             Special::Beta(addresses) => GrayRule::beta(addresses),
             Special::Tag(tag) => GrayRule::tag(tag),
@@ -73,6 +65,7 @@ impl Special {
             values,
             clients: vec![(column, clients.into())],
             source: source.clone(),
+            is_main: true,
         }
     }
 
@@ -85,13 +78,13 @@ impl Special {
             ("gray_rule", rule.json().into()),
             ("src_user", source.user.clone().into()),
         ];
-        ReleaseRow { table: GRAY, key, condition, values, clients, source }
+        ReleaseRow { table: GRAY, key, condition, values, clients, source, is_main: false }
     }
 }
 
 impl ReleaseRow {
     /// A statement that ends with the condition for this row, and for this MD5 if one is given.
-    fn at(&self, statement: Statement, md5: Option<&str>) -> Statement {
+    pub(super) fn at(&self, statement: Statement, md5: Option<&str>) -> Statement {
         statement.and(if md5.is_some() { " AND md5 = ?" } else { "" }).bind_all(&self.values).bind_all(md5)
     }
 }
@@ -131,7 +124,7 @@ impl Store {
             // A row that Nacos 2.5 has stored under `public` is kept equal, and none is created there.
             if present.is_some() || row.table != GRAY || written.contains(&row.key) {
                 self.note_row(&row.key);
-                rows.push((row, present));
+                rows.push((ReleaseRow { is_main: rows.is_empty(), ..row }, present));
             }
         }
         Ok(rows)
@@ -159,6 +152,7 @@ impl Store {
         };
         let _turn = self.turn_for_releases(&key).await;
         check_room().await?;
+        let history = self.recorder(&key, formal.data_key.is_some()).await?;
         for attempt in 0..2 * ATTEMPTS {
             let rows = self.release_rows(&key, special, source).await?;
             let mut present = rows.iter().filter_map(|(_, present)| present.as_ref());
@@ -171,14 +165,14 @@ impl Store {
                 let is_new = present.is_none() && (is_shared || attempt % 2 == 1);
                 transaction.extend(gray.and(self.lock_releases(row)));
                 if !is_new {
-                    transaction.extend(self.remember_release("U", row, special, present.as_ref(), md5)?);
+                    transaction.extend(history.record("U", row, special, present.as_ref(), md5)?);
                     updates.push(transaction.len());
                     transaction.push(self.release_update(row, formal, md5));
                     transaction.extend(self.key_of_release(row, formal)?);
                 } else {
                     transaction.extend(self.release_creation(row, special, formal));
                     transaction.extend(self.key_of_release(row, formal)?);
-                    transaction.extend(self.remember_release("I", row, special, None, None)?);
+                    transaction.extend(history.record("I", row, special, None, None)?);
                     transaction.extend(gray.and(self.lock_releases(row)));
                 }
                 transaction.extend(gray.map(|gray| self.guard_room(row, gray, is_new)));
@@ -242,37 +236,6 @@ impl Store {
         Ok(statement.map(|statement| row.at(statement, Some(&releases::md5(formal.content.as_bytes())))))
     }
 
-    /// Copies a row of the gray table into the history: before it changes, or after its creation.
-    fn remember_release(
-        &self,
-        operation: &str,
-        row: &ReleaseRow,
-        special: &Special,
-        present: Option<&Row>,
-        md5: Option<&str>,
-    ) -> Result<Option<Statement>, DatabaseError> {
-        if row.table != GRAY || !self.layout().has_gray_entries() {
-            return Ok(None);
-        }
-        let Source { address, user, now_ms } = &row.source;
-        let (rule, writer) = match present {
-            Some(present) => (present.text("gray_rule")?, present.optional("src_user")?),
-            None => (special.rule().json().into(), user.as_deref().map(Arc::from)),
-        };
-        let entry = GrayEntry { gray_name: &special.rule().name(), src_user: writer.as_deref(), gray_rule: &rule };
-        let (id, (key_column, ..)) = (if present.is_some() { "id" } else { "0" }, self.key_column("his_config_info"));
-        // The column `gray_name` of the history has 50 characters in Nacos 2.5.
-        let text = format!(
-            "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
-             gmt_modified, op_type, publish_type, gray_name, ext_info{key_column}) SELECT {id}, data_id, group_id, tenant_id, \
-             COALESCE(app_name, ''), content, md5, ?, ?, FROM_MILLIS(?), FROM_MILLIS(?), ?, 'gray', SUBSTR(gray_name, 1, 50), \
-             ?{key_column} FROM {GRAY} WHERE {}",
-            row.condition
-        );
-        let statement = sql(text).bind(self.layout().address(address)).bind(user.clone()).bind(*now_ms).bind(*now_ms);
-        Ok(Some(row.at(statement.bind(operation).bind(serde_json::to_string(&entry).ok()), md5)))
-    }
-
     /// Removes a version for some clients, if there is one.
     /// `source` is for the history.
     ///
@@ -295,10 +258,11 @@ impl Store {
         special: &Special,
         source: &Source,
     ) -> Result<Vec<Statement>, DatabaseError> {
+        let history = self.recorder(key, false).await?;
         let mut transaction = Vec::new();
         for (row, present) in self.release_rows(key, special, source).await? {
-            if present.is_some() {
-                transaction.extend(self.remember_release("D", &row, special, present.as_ref(), None)?);
+            if present.is_some() || !self.database.is_shared() {
+                transaction.extend(history.record("D", &row, special, present.as_ref(), None)?);
             }
             transaction.push(row.at(sql(format!("DELETE FROM {} WHERE {}", row.table, row.condition)), None));
         }

@@ -52,7 +52,7 @@ pub struct Formal {
 }
 
 /// A version that only some clients get.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Special {
     /// Clients at these comma-separated addresses.
     Beta(String),

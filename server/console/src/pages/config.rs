@@ -6,7 +6,7 @@ use tandem_config::key::ConfigKey;
 use tandem_config::labels::Listener;
 use tandem_config::notices::Kind;
 use tandem_config::releases::Item;
-use tandem_config::store::history::Change;
+use tandem_config::store::history::{Change, Entries};
 use tandem_config::store::write::Special;
 
 use super::configs::{ask_before_deletion, title};
@@ -106,7 +106,7 @@ pub(super) async fn history(visit: &Visit<'_>) -> Outcome {
             diff::view(change.content.as_deref().unwrap_or_default(), present.as_ref().map_or("", |it| &it.content));
         chosen = context! { entry => row(&change), diff };
     }
-    let found = store.changes(&key, visit.page() as i32, ROWS as i32).await?;
+    let found = store.changes(&key, Entries::Formal, visit.page() as i32, ROWS as i32).await?;
     let list = visit.list(found.page_items.iter().map(row).collect(), found.total_count as usize);
     Ok(Reply::Page("history", context! { config => heading(visit, &key), list, chosen }))
 }

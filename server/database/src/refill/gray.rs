@@ -1,6 +1,6 @@
 //! Converts rows between the layouts before and from Nacos 2.5 ([`layout`](crate::layout)).
 //!
-//! The older tables have no place for the history of gray releases, nor for the metadata in an entry of the history.
+//! The older tables have no columns for the official entries of gray releases in the history, nor for the metadata in an entry.
 
 use std::collections::BTreeMap;
 

@@ -8,7 +8,7 @@ use tandem_common::compat::Behaviour;
 use tandem_common::java;
 use tandem_config::key::ConfigKey;
 use tandem_config::store::capacity::{Limits, Owner};
-use tandem_config::store::history::Change;
+use tandem_config::store::history::{Change, Entries};
 
 use super::config::key;
 use super::config_list::{no_page, object_or_nothing};
@@ -45,8 +45,10 @@ fn integer(request: &Request, name: &str) -> Result<Option<i32>, ApiError> {
 fn changes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
     Box::pin(async {
         let configs = request.configs(node)?;
+        let entries = Entries::of_earlier_apis(node.compat());
         if request.params.get("search") != Some("accurate") {
-            return object_or_nothing(configs.change(required_long(request, "nid")?).await?.map(|it| shown(node, it)));
+            let change = configs.change(required_long(request, "nid")?, entries).await?;
+            return object_or_nothing(change.map(|it| shown(node, it)));
         }
         let key = key(&request.params)?;
         let page = integer(request, "pageNo")?.unwrap_or(1);
@@ -54,7 +56,7 @@ fn changes<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         if page <= 0 || size <= 0 {
             return Err(ApiError::illegal(no_page()));
         }
-        Response::json(&configs.changes(&key, page, size).await?.map(|it| shown(node, it)))
+        Response::json(&configs.changes(&key, entries, page, size).await?.map(|it| shown(node, it)))
     })
 }
 

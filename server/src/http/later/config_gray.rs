@@ -38,7 +38,7 @@ impl<'a> Gray<'a> {
     fn of(key: &ConfigKey, (rule, release): (&'a LabelRule, &'a Release)) -> Self {
         Gray {
             basic: Basic { md5: Some(release.md5.to_string()), modify_time: release.modified_ms, ..Basic::of(0, key) },
-            content: String::from_utf8_lossy(release.content.as_deref().unwrap_or_default()).into_owned(),
+            content: release.text().into_owned(),
             encrypted_data_key: release.data_key.as_deref(),
             gray_name: &rule.name,
             gray_rule: GrayRule::tag(&rule.tag()).json(),

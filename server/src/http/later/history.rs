@@ -4,7 +4,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tandem_auth::resource::Action;
 use tandem_common::compat::Behaviour;
-use tandem_config::store::history::Change;
+use tandem_config::store::Store;
+use tandem_config::store::history::{Change, Entries};
 use tandem_config::store::search::{Search, Summary};
 
 use super::call::Call;
@@ -56,7 +57,7 @@ enum Shown {
 struct Content {
     content: String,
     encrypted_data_key: String,
-    gray_name: &'static str,
+    gray_name: String,
     ext_info: Option<String>,
     /// The history keeps no schemas.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -74,6 +75,8 @@ struct BeforeAndAfter {
     tenant: String,
     op_type: String,
     publish_type: &'static str,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    gray_name: String,
     app_name: String,
     src_ip: Option<String>,
     src_user: Option<String>,
@@ -92,6 +95,8 @@ fn shown(call: Call<'_>, change: Change, ext_info: Option<String>) -> Shown {
         return Shown::V2(change.with_later_times());
     }
     let basic = Basic::of(change.id.parse().unwrap_or(0), &change.key());
+    let publish_type = change.publish_type();
+    let gray_name = change.gray_name().to_owned();
     let Change {
         md5,
         app_name,
@@ -103,15 +108,19 @@ fn shown(call: Call<'_>, change: Change, ext_info: Option<String>) -> Shown {
         ..
     } = change;
     let schema = call.node.compat().has(Behaviour::Schemas).then_some(());
-    let content =
-        change.content.map(|content| Content { content, encrypted_data_key, gray_name: "", ext_info, schema });
+    let content = change.content.map(|content| Content { content, encrypted_data_key, gray_name, ext_info, schema });
     let basic = Basic { md5, app_name, create_time, modify_time, ..basic };
-    Shown::V3 { basic, src_ip, src_user, op_type, publish_type: "formal", content }
+    Shown::V3 { basic, src_ip, src_user, op_type, publish_type, content }
+}
+
+fn entries(call: Call<'_>) -> Entries {
+    if call.is_v2() { Entries::of_earlier_apis(call.node.compat()) } else { Entries::All }
 }
 
 async fn list(call: Call<'_>) -> Outcome {
     let (key, (page, size)) = (call.config()?, call.page()?);
-    ok(call.configs()?.changes(&key, page, size.min(PAGE_MAX)).await?.map(|change| shown(call, change, None)))
+    let changes = call.configs()?.changes(&key, entries(call), page, size.min(PAGE_MAX)).await?;
+    ok(changes.map(|change| shown(call, change, None)))
 }
 
 /// A change that was found by an id. It must be of the configuration in the parameters.
@@ -128,7 +137,7 @@ fn own(call: Call<'_>, change: Option<Change>) -> Result<Option<Change>, Failure
 /// The change with the id in `nid`.
 async fn numbered(call: Call<'_>) -> Result<Option<Change>, Failure> {
     call.configs()?.check(&call.config()?, Action::Read)?;
-    own(call, call.configs()?.change(call.required_number("nid", "Long")?).await?)
+    own(call, call.configs()?.change(call.required_number("nid", "Long")?, entries(call)).await?)
 }
 
 async fn one(call: Call<'_>) -> Outcome {
@@ -141,6 +150,18 @@ async fn in_full(call: Call<'_>, change: Option<Change>) -> Outcome {
     ok(shown(call, change, attributes))
 }
 
+/// MD5, content and data key of what a change has changed, as it is now.
+async fn present_version(store: &Store, change: &Change) -> Result<Option<(String, String, String)>, Failure> {
+    let Some(entry) = &change.release else {
+        let detail = store.detail(&change.key()).await?;
+        return Ok(detail.map(|it| (it.md5.unwrap_or_default(), it.content, it.encrypted_data_key)));
+    };
+    let item = store.item(&change.key()).await?;
+    let release = entry.clients.as_ref().and_then(|clients| item.release_named_like(clients));
+    Ok(release
+        .map(|it| (it.md5.to_string(), it.text().into_owned(), it.data_key.as_deref().unwrap_or_default().to_owned())))
+}
+
 /// An entry has the content before its change. That after an update is in the next entry, or is the present one.
 async fn before_and_after(call: Call<'_>) -> Outcome {
     let Some(change) = numbered(call).await? else { return ok(()) };
@@ -150,12 +171,14 @@ async fn before_and_after(call: Call<'_>) -> Outcome {
         "I" => (Default::default(), kept(change.clone())),
         "U" => {
             // In this order, a change between the two reads is found as the next entry.
-            let (present, next) = (store.detail(&change.key()).await?, store.change_after(&change).await?);
-            let present = present.map(|it| (it.md5.unwrap_or_default(), it.content, it.encrypted_data_key));
+            let present = present_version(store, &change).await?;
+            let next = store.change_after(&change).await?;
             (kept(change.clone()), next.map(kept).or(present).unwrap_or_default())
         }
         _ => (kept(change.clone()), Default::default()),
     };
+    let publish_type = change.publish_type();
+    let gray_name = change.gray_name().to_owned();
     let Change {
         id,
         last_id,
@@ -176,7 +199,8 @@ async fn before_and_after(call: Call<'_>) -> Outcome {
         group,
         tenant,
         op_type,
-        publish_type: "formal",
+        publish_type,
+        gray_name,
         app_name,
         src_ip,
         src_user,
