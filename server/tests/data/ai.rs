@@ -43,10 +43,6 @@ pub(super) fn serve(sdk: &Sdk, namespace: &str, name: &str, address: &str) {
     }
 }
 
-fn data(api: &Api<'_>, path: &str, params: &[(&str, &str)]) -> Value {
-    serde_json::from_str::<Value>(&api.ask(&format!("GET {path}"), params).1).unwrap_or_default()["data"].clone()
-}
-
 fn length(list: &Value) -> usize {
     list.as_array().map_or(0, Vec::len)
 }
@@ -74,15 +70,15 @@ fn replicas_release_at_once(flags: &[String]) {
     let (server, agent) = ([("mcpName", "weather"), ("version", "1")], [("agentName", "weather"), ("version", "1")]);
     for api in &apis {
         api.node.until("one server and one agent have all versions", |_| {
-            length(&data(api, MCP, &server)["allVersions"]) == 5
-                && length(&data(api, &format!("{A2A}/version/list"), &agent)) == 5
+            length(&api.data(MCP, &server)["allVersions"]) == 5
+                && length(&api.data(&format!("{A2A}/version/list"), &agent)) == 5
         });
-        assert_eq!(data(api, &format!("{MCP}/list"), &[])["totalCount"], 1);
+        assert_eq!(api.data(&format!("{MCP}/list"), &[])["totalCount"], 1);
     }
     let until_endpoints = |count: usize| {
         nodes[2].until(&format!("{count} endpoints"), |_| {
-            length(&data(&apis[2], MCP, &server)["backendEndpoints"]) == count
-                && length(&data(&apis[2], A2A, &agent)["additionalInterfaces"]) == count
+            length(&apis[2].data(MCP, &server)["backendEndpoints"]) == count
+                && length(&apis[2].data(A2A, &agent)["additionalInterfaces"]) == count
         });
     };
     serve(&replicas[0], "", "weather", "10.0.0.1");
@@ -115,9 +111,9 @@ fn a_migration_carries_entries_with_their_fixed_addresses() {
     assert_eq!(code, 0, "{said}");
     let (copy, named) =
         (Api { node: &target, token: String::new() }, [("mcpName", "weather"), ("agentName", "weather")]);
-    assert_eq!(data(&copy, MCP, &named)["backendEndpoints"][0]["address"], "10.0.0.1");
+    assert_eq!(copy.data(MCP, &named)["backendEndpoints"][0]["address"], "10.0.0.1");
     for path in [MCP, A2A] {
-        assert_eq!(data(&copy, path, &named), data(&admin, path, &named));
+        assert_eq!(copy.data(path, &named), admin.data(path, &named));
     }
 }
 
@@ -141,15 +137,15 @@ fn a_backup_carries_entries_and_a_deletion_takes_only_its_version() {
     let named = |version| [("mcpName", "weather"), ("agentName", "weather"), ("version", version)];
     let services =
         || admin.done("GET /v1/ns/service/list", &[("groupName", "mcp-endpoints"), ("pageNo", "1"), ("pageSize", "9")]);
-    assert_eq!(data(&admin, MCP, &named("2"))["backendEndpoints"][0]["address"], "10.0.0.2");
+    assert_eq!(admin.data(MCP, &named("2"))["backendEndpoints"][0]["address"], "10.0.0.2");
     for path in [MCP, A2A] {
         admin.done(&format!("DELETE {path}"), &named("2"));
         assert_eq!(admin.ask(&format!("GET {path}"), &named("2")).0, 404);
-        assert_eq!(data(&admin, path, &named("1"))["version"], "1");
+        assert_eq!(admin.data(path, &named("1"))["version"], "1");
     }
     assert!(services().contains("weather::1") && !services().contains("weather::2"), "{}", services());
     [MCP, A2A].iter().for_each(|path| drop(admin.done(&format!("DELETE {path}"), &named(""))));
-    assert_eq!(data(&admin, "/v3/admin/cs/config/list", &[])["totalCount"], 0);
+    assert_eq!(admin.data("/v3/admin/cs/config/list", &[])["totalCount"], 0);
 }
 
 #[test]
@@ -163,13 +159,13 @@ fn an_invalid_release_leaves_nothing_and_a_damaged_entry_hides_no_other() {
             assert!(response["success"] == false && response["message"].is_string(), "{name} {version}: {response}");
         }
     }
-    assert_eq!(data(&admin, "/v3/admin/cs/config/list", &[])["totalCount"], 0);
+    assert_eq!(admin.data("/v3/admin/cs/config/list", &[])["totalCount"], 0);
     release(&sdk, "", &entry("good", "1", ""));
     for group in ["agent", "mcp-server-versions"] {
         admin.done("POST /v1/cs/configs", &[("dataId", "bad"), ("group", group), ("content", "[")]);
     }
     for path in [MCP, A2A] {
-        assert_eq!(length(&data(&admin, &format!("{path}/list"), &[("search", "blur")])["pageItems"]), 1);
+        assert_eq!(length(&admin.data(&format!("{path}/list"), &[("search", "blur")])["pageItems"]), 1);
     }
     assert!(admin.ask(&format!("GET {A2A}"), &[("agentName", "bad")]).1.contains("is no entry of a registry"));
 }
@@ -241,7 +237,7 @@ fn a_permission_covers_one_entry_and_its_own_services() {
     let state = || {
         [("own", "a-b"), ("other", "a")].map(|(namespace, name)| {
             [MCP, A2A]
-                .map(|path| data(&admin, path, &[("namespaceId", namespace), ("mcpName", name), ("agentName", name)]))
+                .map(|path| admin.data(path, &[("namespaceId", namespace), ("mcpName", name), ("agentName", name)]))
         })
     };
     let (before, user) = (state(), admin.add_user("user", &["own:*:ai/a"]));
@@ -265,7 +261,7 @@ fn a_permission_covers_one_entry_and_its_own_services() {
     }
     serve(&sdk, "own", "a", "10.0.0.1");
     for path in [MCP, A2A] {
-        let list = data(&user, &format!("{path}/list"), &[("namespaceId", "own"), ("search", "blur")]);
+        let list = user.data(&format!("{path}/list"), &[("namespaceId", "own"), ("search", "blur")]);
         assert_eq!((&list["totalCount"], &list["pageItems"][0]["name"]), (&json!(1), &json!("a")));
     }
 
@@ -280,4 +276,50 @@ fn a_permission_covers_one_entry_and_its_own_services() {
     let mut intruder = endpoint("own", "a", "10.6.6.6");
     intruder["version"] = "2".into();
     assert_eq!(sdk.ask("McpServerEndpointRequest", intruder)["errorCode"], 403);
+}
+
+#[test]
+fn a_write_honours_its_conditions_and_a_deletion_refuses_a_name_of_another_server() {
+    let node = closed_node(&[PASSWORD]);
+    let api = Api::admin(&node);
+    let write = |method: &str, version: &str, address: &str, more: &[(&str, &str)]| {
+        let server = json!({"id": ID, "name": "weather", "protocol": "mcp-sse", "version": version}).to_string();
+        let direct = json!({"type": "DIRECT", "data": {"address": address, "port": "80"}}).to_string();
+        let specifications = [("serverSpecification", &*server), ("endpointSpecification", &direct)];
+        api.done(&format!("{method} {MCP}"), &[&specifications[..], more].concat());
+    };
+    let served = || api.data(MCP, &[("mcpName", "weather")]);
+    write("POST", "1", "10.0.0.1", &[]);
+    write("PUT", "1", "10.0.0.2", &[("overrideExisting", "false")]);
+    assert_eq!(length(&served()["backendEndpoints"]), 2);
+    write("PUT", "1", "10.0.0.3", &[("overrideExisting", "true")]);
+    assert_eq!(length(&served()["backendEndpoints"]), 1);
+    assert_eq!(served()["backendEndpoints"][0]["address"], "10.0.0.3");
+    write("PUT", "2", "10.0.0.4", &[("latest", "false")]);
+    assert_eq!(served()["version"], "1");
+
+    api.done(&format!("POST {A2A}"), &[("agentCard", &entry("weather", "1", "").to_string())]);
+    assert_eq!(api.ask(&format!("DELETE {MCP}"), &[("mcpId", ID), ("mcpName", "other")]).0, 400);
+    for path in [MCP, A2A] {
+        let named = [("mcpName", "weather"), ("agentName", "weather")];
+        assert_eq!(api.ask(&format!("DELETE {path}"), &[&named[..], &[("version", " ")]].concat()).0, 400);
+        api.ask(&format!("DELETE {path}"), &[&named[..], &[("namespaceId", "other")]].concat());
+        api.ask(&format!("DELETE {path}"), &[&named[..], &[("version", "9")]].concat());
+        assert_eq!(api.data(path, &named)["version"], "1");
+    }
+}
+
+#[test]
+fn a_release_that_does_not_say_is_latest_becomes_the_latest_before_nacos_3_3() {
+    for (version, served) in [("3.1", "2"), ("3.3", "1")] {
+        let node = closed_node(&[PASSWORD, &format!("-Dtandem.compat={version}")]);
+        let api = Api::admin(&node);
+        let sdk = Sdk::connect(&api, "shop");
+        let mut unpublished = entry("weather", "3", "");
+        unpublished["versionDetail"]["is_latest"] = false.into();
+        for entry in [entry("weather", "1", ""), entry("weather", "2", ""), unpublished] {
+            release(&sdk, "", &entry);
+        }
+        assert_eq!(api.data(MCP, &[("mcpName", "weather")])["version"], served, "{version}");
+    }
 }

@@ -22,6 +22,9 @@ pub const BY_SERVICE: &str = "SERVICE";
 /// The `registrationType` of an agent that is reached at the URL of its card.
 pub const BY_URL: &str = "URL";
 
+/// The fields that responses add to a card.
+pub const ADDED_FIELDS: [&str; 2] = ["registrationType", "latestVersion"];
+
 const ENCODED_PREFIX: &str = "____:";
 
 /// A name as a data id. Every character but letters and three signs becomes its decimal code.

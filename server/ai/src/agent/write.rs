@@ -4,7 +4,7 @@ use tandem_auth::resource::Action;
 use tandem_config::store::write::Source;
 
 use super::model::{Card, Detail, Summary, Version};
-use super::{BY_SERVICE, BY_URL, card_id, encoded, unknown_agent};
+use super::{ADDED_FIELDS, BY_SERVICE, BY_URL, card_id, encoded, unknown_agent};
 use crate::change::Change;
 use crate::error::{CONFLICT, INVALID, MISSING, Result};
 use crate::{Registries, check_room, date_of, endpoint_service};
@@ -49,6 +49,19 @@ enum Intent {
     Release,
 }
 
+/// Replaces the profile of a deleted version in a summary by that of the latest version, or else of the one that was added last.
+async fn show_remaining_version(change: &mut Change<'_>, summary: &mut Summary) {
+    let latest = summary.version_details.iter().find(|known| known.latest);
+    let Some(remaining) = latest.or(summary.version_details.last()) else { return };
+    let name = &summary.profile.name;
+    // A damaged card must not prevent the deletion of another version.
+    let stored = change.read::<Detail>(&card_id(name, &remaining.version)).await.ok().flatten();
+    if let Some(detail) = stored.filter(|detail| detail.card.profile.name == *name) {
+        summary.profile = detail.card.profile;
+        summary.registration_type = detail.registration_type;
+    }
+}
+
 fn check_type(registration_type: &str) -> Result<()> {
     if [BY_URL, BY_SERVICE].contains(&registration_type) {
         return Ok(());
@@ -85,7 +98,7 @@ impl Registries<'_> {
         source: &Source,
     ) -> Result<()> {
         // A publisher may send back what it has read.
-        card.other.retain(|field, _| !["registrationType", "latestVersion"].contains(&field.as_str()));
+        card.other.retain(|field, _| !ADDED_FIELDS.contains(&field.as_str()));
         card.add_earlier_fields();
         self.admit(&card)?;
         if !registration_type.is_empty() {
@@ -182,6 +195,9 @@ impl Registries<'_> {
             };
             let deleted: Vec<_> =
                 summary.version_details.extract_if(.., |it| version.is_empty() || it.version == version).collect();
+            if summary.profile.version.as_deref().is_none_or(|shown| shown == version) {
+                show_remaining_version(&mut change, &mut summary).await;
+            }
             if summary.latest_published_version.take_if(|latest| latest == version).is_some() {
                 summary.profile.version = None;
             }

@@ -10,7 +10,7 @@ use tandem_naming::write::services::Settings;
 use tandem_naming_service::services::{Rules, ServiceError};
 
 use super::model::{Address, Endpoint, EndpointSpec, FrontEndpoint, RemoteServer, Server, ServiceRef, StoredServer};
-use super::server_id;
+use super::{FormerEndpoints, server_id};
 use crate::change::Change;
 use crate::error::{INVALID, MISSING, Result};
 use crate::{Registries, json};
@@ -148,7 +148,10 @@ impl Registries<'_> {
         version: &str,
         spec: Option<&EndpointSpec>,
         former: Option<&StoredServer>,
+        former_endpoints: FormerEndpoints,
     ) -> Result<()> {
+        let is_replaced = former_endpoints == FormerEndpoints::Replaced;
+        let former = former.filter(|former| !is_replaced || former.own_service(version).is_some());
         let check_size = |stored: &StoredServer| {
             stored.server.remote_server_config.as_ref().map_or(Ok(()), RemoteServer::check_size)
         };
@@ -161,7 +164,7 @@ impl Registries<'_> {
             let (address, service) = (spec.address()?, self.referred(own)?);
             self.naming.check_new_service(&service)?;
             self.instance(&service, &address)?;
-            pending.retain(|known| *known != address);
+            pending.retain(|known| !is_replaced && *known != address);
             pending.push(address);
         }
         stored.pending = pending;
@@ -218,6 +221,20 @@ impl Registries<'_> {
         Ok(self.naming.register_all(service, instances).await?)
     }
 
+    /// If a release of this server has a fixed address, removes the other fixed addresses from its service.
+    pub(super) async fn remove_other_addresses(self, server: &Server, spec: Option<&EndpointSpec>) -> Result<()> {
+        let Some(spec) = spec.filter(|spec| !spec.is_ref() && !server.is_local()) else { return Ok(()) };
+        let Some(service) = server.service_ref() else { return Ok(()) };
+        let id = self.referred(service)?;
+        let kept = self.instance(&id, &spec.address()?)?.key();
+        let Some(service) = self.naming.read().get(&id) else { return Ok(()) };
+        let others: Vec<_> = service.read().persistent.values().filter(|it| it.key() != kept).cloned().collect();
+        for instance in &others {
+            self.naming.remove_instance(&id, instance).await?;
+        }
+        Ok(())
+    }
+
     /// The fixed addresses of a version. In a service that was created for them, that is all instances.
     pub(super) fn backends_of(self, stored: &StoredServer, version: &str) -> Option<Backends> {
         let service = self.naming.read().get(&self.referred(stored.own_service(version)?).ok()?)?;
@@ -231,7 +248,7 @@ impl Registries<'_> {
     pub(super) async fn remove_backends(self, all: &[Backends]) -> Result<()> {
         for (service, instances) in all {
             for instance in instances {
-                self.naming.deregister(service, instance).await?;
+                self.naming.remove_instance(service, instance).await?;
             }
             if let Err(ServiceError::Failed(error)) = self.naming.delete_service(Rules::Later, service).await {
                 return Err(error.into());

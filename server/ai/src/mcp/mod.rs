@@ -16,7 +16,7 @@ use tandem_database::page::Page;
 
 use self::model::StoredServer;
 pub use self::model::*;
-pub use self::write::Release;
+pub use self::write::{FormerEndpoints, Release};
 use crate::error::{AiError, NO_SERVER, NO_SERVER_VERSION, Result};
 use crate::{Listing, Registries};
 
@@ -49,9 +49,16 @@ impl Summary {
         self.version_details.iter().any(|known| known.version == version)
     }
 
+    /// The version that a client gets unless it names one: the published one, or without one the version that was added last.
+    fn latest(&self) -> Option<&str> {
+        let published = self.latest_published_version.as_deref().filter(|version| self.has_version(version));
+        published.or(self.version_details.last().map(|last| last.version.as_str()))
+    }
+
     fn mark_latest(&mut self) {
+        let latest = self.latest().map(str::to_owned);
         for known in &mut self.version_details {
-            known.is_latest = Some(self.latest_published_version.as_ref() == Some(&known.version));
+            known.is_latest = Some(latest.as_ref() == Some(&known.version));
         }
     }
 }
@@ -66,7 +73,7 @@ impl Registries<'_> {
             summary.mark_latest();
             summary.server.version_detail =
                 summary.version_details.iter().find(|it| it.is_latest == Some(true)).cloned();
-            summary.server.version.clone_from(&summary.latest_published_version);
+            summary.server.version = summary.latest().map(str::to_owned);
             row(summary)
         })
         .await
@@ -97,10 +104,10 @@ impl Registries<'_> {
         NO_SERVER.because(format!("MCP server `{named}` not found in namespaceId: `{}`", self.namespace()))
     }
 
-    /// A version of a server. Without a version, that which was added last, as at official nodes, even if it is not published.
+    /// A version of a server. Without a version, the latest one.
     async fn stored_server(self, summary: &Summary, version: &str) -> Result<(String, StoredServer)> {
-        let (id, last) = (&summary.server.id, summary.version_details.last());
-        let version = if version.is_empty() { last.map_or("", |last| &last.version) } else { version };
+        let id = &summary.server.id;
+        let version = if version.is_empty() { summary.latest().unwrap_or_default() } else { version };
         let stored = self.read_listed(&server_id(id, version), summary.has_version(version)).await?;
         Ok((version.to_owned(), stored.ok_or_else(|| unknown_version(id, version))?))
     }
@@ -116,8 +123,7 @@ impl Registries<'_> {
         let (version, StoredServer { mut server, tools_description_ref, resource_description_ref, pending, .. }) =
             self.stored_server(&summary, version).await?;
         summary.mark_latest();
-        server.version_detail.get_or_insert_default().is_latest =
-            Some(summary.latest_published_version.as_ref() == Some(&version));
+        server.version_detail.get_or_insert_default().is_latest = Some(summary.latest() == Some(&version));
         server.version = Some(version);
         server.drop_added_fields();
         let tool_spec = match tools_description_ref {

@@ -13,6 +13,22 @@ use crate::json::Object;
 
 const TAG: &str = "nacos.internal.config=mcp";
 
+/// The fields that stored documents and responses add to a specification.
+pub const ADDED_FIELDS: [&str; 12] = [
+    "toolsDescriptionRef",
+    "resourceDescriptionRef",
+    "tandemOwnsService",
+    "tandemPending",
+    "backendEndpoints",
+    "frontendEndpoints",
+    "toolSpec",
+    "resourceSpec",
+    "allVersions",
+    "namespaceId",
+    "latestPublishedVersion",
+    "versionDetails",
+];
+
 /// `McpServerBasicInfo`: the specification of one version.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -58,23 +74,14 @@ impl Default for Server {
 }
 
 impl Server {
-    /// Removes the fields that stored documents and responses add to a specification. A publisher may send back what it has read.
+    /// Removes the [`ADDED_FIELDS`]. A publisher may send back what it has read.
     pub(super) fn drop_added_fields(&mut self) {
-        const ADDED: [&str; 12] = [
-            "toolsDescriptionRef",
-            "resourceDescriptionRef",
-            "tandemOwnsService",
-            "tandemPending",
-            "backendEndpoints",
-            "frontendEndpoints",
-            "toolSpec",
-            "resourceSpec",
-            "allVersions",
-            "namespaceId",
-            "latestPublishedVersion",
-            "versionDetails",
-        ];
-        self.other.retain(|field, _| !ADDED.contains(&field.as_str()));
+        self.other.retain(|field, _| !ADDED_FIELDS.contains(&field.as_str()));
+    }
+
+    /// The service whose instances are its endpoints.
+    pub fn service_ref(&self) -> Option<&ServiceRef> {
+        self.remote_server_config.as_ref()?.service_ref.as_ref()
     }
 
     /// Whether clients start it as a process. Such a server has no endpoints.

@@ -20,13 +20,11 @@ const GROUP: &str = "mcp-endpoints";
 const VERSION_KEY: &str = "_mcp_server_version";
 
 impl StoredServer {
-    pub(super) fn service_ref(&self) -> Option<&ServiceRef> {
-        self.server.remote_server_config.as_ref()?.service_ref.as_ref()
-    }
-
     /// The service of this version, if it is its own.
     pub(super) fn own_service(&self, version: &str) -> Option<&ServiceRef> {
-        self.service_ref().filter(|it| self.owns_unusual_service || it.version_of(&self.server.name) == Some(version))
+        self.server
+            .service_ref()
+            .filter(|it| self.owns_unusual_service || it.version_of(&self.server.name) == Some(version))
     }
 }
 
@@ -106,7 +104,8 @@ impl Registries<'_> {
             service_name,
             transport_protocol: given("transportProtocol"),
         };
-        let (kept, own) = (former.and_then(StoredServer::service_ref), former.and_then(|it| it.own_service(version)));
+        let kept = former.and_then(|it| it.server.service_ref());
+        let own = former.and_then(|it| it.own_service(version));
         let (service, is_own) = match (spec, kept) {
             (Some(spec), _) if spec.is_ref() => {
                 let [Some(_), Some(group), Some(name)] = ["namespaceId", "groupName", "serviceName"].map(given) else {

@@ -34,6 +34,19 @@ pub struct Release {
     /// Where it runs. A remote server without this gets a service at which its clients register.
     #[serde(rename = "endpointSpecification")]
     pub endpoint: Option<EndpointSpec>,
+    /// What becomes of the endpoints that the version has.
+    #[serde(skip)]
+    pub former_endpoints: FormerEndpoints,
+}
+
+/// What a release does to the endpoints of the version that it replaces.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum FormerEndpoints {
+    /// A fixed address is added to them. Without an endpoint specification, the version keeps its service.
+    #[default]
+    Kept,
+    /// A fixed address replaces the other fixed addresses. Without an endpoint specification, the version gets its own service.
+    Replaced,
 }
 
 /// What a write of a version expects of its server.
@@ -96,6 +109,16 @@ impl Summary {
         };
         self.latest_published_version = Some(version.to_owned());
     }
+}
+
+/// Publishes the version that was added last, after the latest one was deleted. The server keeps its name.
+async fn publish_successor(change: &mut Change<'_>, summary: &mut Summary) {
+    let Some(version) = summary.latest().map(str::to_owned) else { return };
+    let Server { id, name, .. } = summary.server.clone();
+    // A damaged document must not prevent the deletion of another version.
+    let stored = change.read::<StoredServer>(&server_id(&id, &version)).await.ok().flatten();
+    summary.publish(&version, &Server { id, name, ..stored.map(|stored| stored.server).unwrap_or_default() });
+    summary.mark_latest();
 }
 
 fn is_uuid(text: &str) -> bool {
@@ -167,7 +190,7 @@ impl Registries<'_> {
 
     /// Adds the documents of a version to a change, and returns its specification.
     async fn plan_version(self, change: &mut Change<'_>, release: Release, version: &str) -> Result<Server> {
-        let Release { mut server, tools, clears_tools, resources, endpoint } = release;
+        let Release { mut server, tools, clears_tools, resources, endpoint, former_endpoints } = release;
         server.drop_added_fields();
         if server.name.chars().count() > TAGGED_CHARS_MAX && !self.configs.compat.has(Behaviour::LongMcpNames) {
             let why =
@@ -195,7 +218,7 @@ impl Registries<'_> {
             pending: Vec::new(),
         };
         if !stored.server.is_local() {
-            self.plan_endpoints(&mut stored, version, endpoint.as_ref(), former.as_ref()).await?;
+            self.plan_endpoints(&mut stored, version, endpoint.as_ref(), former.as_ref(), former_endpoints).await?;
         }
         match tools {
             Some(tools) => change.put(&tools_id, &name, &tools).await?,
@@ -269,6 +292,9 @@ impl Registries<'_> {
             }
             if change.commit().await? {
                 self.register_pending(&server.id, &version, source).await?;
+                if asked.former_endpoints == FormerEndpoints::Replaced {
+                    self.remove_other_addresses(&server, asked.endpoint.as_ref()).await?;
+                }
                 return Ok(server.id);
             }
         }
@@ -301,7 +327,8 @@ impl Registries<'_> {
         self.store_version(Intent::Update, release, is_published, source).await.map(drop)
     }
 
-    /// Creates the server or its version, as clients do at their start, and returns its id.
+    /// Creates the server or its version, as clients do at their start, and returns its id. Before Nacos 3.3, publishers need not
+    /// say `is_latest` for clients to get the new version, so it becomes the latest unless they say otherwise.
     ///
     /// # Errors
     /// If the version exists, and as the two other writes.
@@ -312,19 +339,24 @@ impl Registries<'_> {
         else {
             return Err(MISSING.because("Required parameter `serverSpecification.versionDetail.version` not present"));
         };
-        self.store_version(Intent::Release, release, is_latest == Some(true), source).await
+        let is_published = is_latest.unwrap_or(!self.configs.compat.has(Behaviour::ExplicitLatestMcpVersion));
+        self.store_version(Intent::Release, release, is_published, source).await
     }
 
-    /// Deletes a version of a server, or all if `version` is empty. The server ends with its last version.
+    /// Deletes a version of a server, or all if `version` is empty. The server ends with its last version. If the latest
+    /// version is deleted, the one that was added last takes its place.
     ///
     /// # Errors
-    /// If either is unknown, and without the permission.
+    /// If either is unknown, if `id` and `name` are those of different servers, and without the permission.
     pub async fn delete_mcp_server(self, id: &str, name: &str, version: &str, source: &Source) -> Result<()> {
         self.naming.check_parameter(Parameter::McpName, name)?;
         let mut change = Change::new(self, source);
         loop {
             let mut summary =
                 self.summary_in(&mut change, id, name).await?.ok_or_else(|| self.unknown_server(id, name))?;
+            if !name.is_empty() && summary.server.name != name {
+                return Err(INVALID.because(format!("the MCP server with the id `{id}` is not named `{name}`")));
+            }
             let (id, mut backends) = (summary.server.id.clone(), Vec::new());
             if !version.is_empty() && !summary.has_version(version) {
                 return Err(unknown_version(&id, version));
@@ -338,7 +370,9 @@ impl Registries<'_> {
                 change.remove::<Resources>(&resources_id(&id, version)).await?;
                 change.remove::<StoredServer>(&server_id(&id, version)).await?;
             }
-            summary.latest_published_version.take_if(|latest| latest == version);
+            if summary.latest_published_version.take_if(|latest| latest == version).is_some() {
+                publish_successor(&mut change, &mut summary).await;
+            }
             match summary.version_details.is_empty() {
                 true => change.remove::<Summary>(&summary_id(&id)).await?,
                 false => change.put(&summary_id(&id), &summary.server.name, &summary).await?,

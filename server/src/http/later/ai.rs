@@ -70,6 +70,15 @@ impl<'a> Call<'a> {
         }
     }
 
+    /// The version that a deletion names, which is empty for all. Nacos does not take a version of blanks for an empty one.
+    fn deleted_version(self) -> Result<&'a str, Failure> {
+        let version = self.text("version");
+        if version.is_empty() && self.request.params.get("version").is_some_and(|sent| !sent.is_empty()) {
+            return Err(PARAMETER_INVALID.because("Parameter `version` is blank. Leave it out to delete all versions."));
+        }
+        Ok(version)
+    }
+
     fn release(self) -> Result<mcp::Release, Failure> {
         const REFUSAL: &str = "serverSpecification or toolSpecification is invalid. Can't be parsed.";
         self.node.naming.check_parameter(Parameter::McpName, self.text("mcpName"))?;
@@ -79,7 +88,7 @@ impl<'a> Call<'a> {
             tools: self.document("toolSpecification", REFUSAL)?,
             clears_tools: self.request.params.get("toolSpecification").is_some(),
             resources: self.document("resourceSpecification", REFUSAL)?,
-            endpoint: None,
+            ..mcp::Release::default()
         };
         if release.server.name.is_empty() {
             self.text("mcpName").clone_into(&mut release.server.name);
@@ -121,13 +130,18 @@ async fn create_server(call: Call<'_>) -> Outcome {
 
 async fn update_server(call: Call<'_>) -> Outcome {
     let is_published = call.flag("latest")?.unwrap_or(true);
-    call.registries()?.update_mcp_server(call.release()?, is_published, &call.source()?).await?;
+    let registries = call.registries()?;
+    let mut release = call.release()?;
+    if call.flag("overrideExisting")? == Some(true) {
+        release.former_endpoints = mcp::FormerEndpoints::Replaced;
+    }
+    registries.update_mcp_server(release, is_published, &call.source()?).await?;
     ok("ok")
 }
 
 async fn delete_server(call: Call<'_>) -> Outcome {
     let (id, name) = call.server_names()?;
-    call.registries()?.delete_mcp_server(id, name, call.text("version"), &call.source()?).await?;
+    call.registries()?.delete_mcp_server(id, name, call.deleted_version()?, &call.source()?).await?;
     ok("ok")
 }
 
@@ -156,6 +170,6 @@ async fn update_agent(call: Call<'_>) -> Outcome {
 }
 
 async fn delete_agent(call: Call<'_>) -> Outcome {
-    call.registries()?.delete_agent(call.agent_name()?, call.text("version"), &call.source()?).await?;
+    call.registries()?.delete_agent(call.agent_name()?, call.deleted_version()?, &call.source()?).await?;
     ok("ok")
 }
