@@ -47,8 +47,10 @@ function replace(region, next) {
 async function load(url) {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT) });
-    if (!response.ok && response.status !== 404) return null;
-    return new DOMParser().parseFromString(await response.text(), "text/html");
+    // The page of a thing that is gone or forbidden says so itself.
+    if (!response.ok && ![403, 404].includes(response.status)) return null;
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    return page.getElementById("login") ? null : page;
   } catch {
     return null;
   }
@@ -65,7 +67,7 @@ async function keepLive(regions) {
     show("stale", page === null);
     show("paused", regions.some(hasSelection));
     for (const [index, region] of regions.entries()) {
-      // A thing that is gone has a page with the error alone.
+      // A thing that is gone or forbidden has a page with the error alone.
       const next = region.id === "alarms" ? page?.getElementById("alarms") : page?.querySelector("main [data-live], main > #error");
       const content = next?.id === "error" ? next.parentElement : next;
       if (!content || content.innerHTML === shown[index] || hasSelection(region) || region.querySelector(":active")) continue;
@@ -86,6 +88,26 @@ function inputOf(field) {
   return field.type === "checkbox" ? field.checked : field.value;
 }
 
+/** The ids of the forms whose input differs from what the page was rendered with. @type {Set<string>} */
+const editedForms = new Set();
+/** The key under which the input of the other forms of a page waits while one form is sent. */
+const UNSENT = "unsent";
+
+/** Keeps the input of the other forms for the page that answers this one. @param {HTMLFormElement} sent */
+function keepUnsentForms(sent) {
+  const others = [...editedForms].filter((id) => id !== sent.getAttribute("id"));
+  if (others.length === 0) return;
+  const inputs = Object.fromEntries(others.map((id) => [id, history.state?.[id]]));
+  sessionStorage.setItem(UNSENT, JSON.stringify({ page: document.body.dataset.here, inputs }));
+}
+
+/** Takes over that input, if this is the same page. */
+function takeUnsentForms() {
+  const unsent = JSON.parse(sessionStorage.getItem(UNSENT) ?? "null");
+  sessionStorage.removeItem(UNSENT);
+  if (unsent && unsent.page === document.body.dataset.here) history.replaceState({ ...history.state, ...unsent.inputs }, "");
+}
+
 /** Keeps the input of a form with this entry of the history, and brings it back after Back and reload. @param {HTMLFormElement} form */
 function keepInput(form) {
   const id = form.getAttribute("id") ?? "";
@@ -101,17 +123,22 @@ function keepInput(form) {
   if (differing.some((field) => field.type !== "hidden")) {
     for (const field of differing) Object.assign(field, { [field.type === "checkbox" ? "checked" : "value"]: kept[field.name] });
     if ("base" in kept) show("restored", true);
+    editedForms.add(id);
   }
   if (document.querySelector("#error, form[data-unsaved]")) keep();
   form.addEventListener("input", () => {
+    editedForms.add(id);
     clearTimeout(timer);
     timer = setTimeout(keep, TYPING);
   });
   form.addEventListener("change", keep);
-  form.addEventListener("submit", keep);
+  form.addEventListener("submit", () => {
+    keep();
+    keepUnsentForms(form);
+  });
 }
 
-/** Writes the ticked rows into the URL of the page, and into the links that show it again. @param {HTMLFormElement} form */
+/** Counts the ticked rows of all pages, and writes them into the URL and into the links to other pages. @param {HTMLFormElement} form */
 function keepPicks(form) {
   const picks = [...new FormData(form).keys()];
   /** @param {string} href */
@@ -122,7 +149,25 @@ function keepPicks(form) {
     return url.href;
   };
   history.replaceState(history.state, "", withPicks(location.href));
-  for (const link of document.querySelectorAll("#lang, #theme")) if (link instanceof HTMLAnchorElement) link.href = withPicks(link.href);
+  for (const link of document.querySelectorAll("#lang, #theme, .pager a")) if (link instanceof HTMLAnchorElement) link.href = withPicks(link.href);
+  document.getElementById("selected")?.replaceChildren(String(picks.length));
+}
+
+// The selection outlasts a new search. The page of another namespace ignores it.
+document.querySelector("form[role=search]")?.addEventListener("formdata", (event) => {
+  const selection = document.getElementById("selection");
+  if (!(event instanceof FormDataEvent && selection instanceof HTMLFormElement)) return;
+  for (const pick of new FormData(selection).keys()) event.formData.append(pick, "on");
+});
+
+// Following these links would begin a new entry of the history, without the input of the forms.
+for (const link of document.querySelectorAll("#lang, #theme")) {
+  link.addEventListener("click", (event) => {
+    if (!(link instanceof HTMLAnchorElement) || !history.state) return;
+    event.preventDefault();
+    history.replaceState(history.state, "", link.href);
+    location.reload();
+  });
 }
 
 /** Shows the fields that the chosen kind of check, permission or server has. @param {HTMLSelectElement} kind */
@@ -183,7 +228,8 @@ function takeUrlOfView() {
 const login = document.getElementById("login");
 if (login) login.addEventListener("submit", takeUrlOfView);
 else takeUrlOfView();
-for (const form of document.querySelectorAll("main form[id][autocomplete=off]:not([data-live] *)")) if (form instanceof HTMLFormElement) keepInput(form);
+takeUnsentForms();
+for (const form of document.querySelectorAll("main form[id][autocomplete=off]:not([data-of-page], [data-live] *)")) if (form instanceof HTMLFormElement) keepInput(form);
 const regions = [...document.querySelectorAll("[data-live]")];
 if (regions.length > 0) void keepLive(regions);
 for (const select of document.querySelectorAll("select")) if (select.matches(KIND)) showFieldsOf(select);

@@ -125,11 +125,14 @@ function jump(area, number) {
   area.scrollTop = Number.parseFloat(getComputedStyle(area).lineHeight) * (number - 3);
 }
 
-const area = document.querySelector("textarea");
-if (area?.form) {
+const area = document.querySelector("textarea[name=content]");
+if (area instanceof HTMLTextAreaElement && area.form) {
   const { form } = area;
   let isUnsaved = "unsaved" in form.dataset || !document.getElementById("restored")?.hidden;
-  document.getElementById("discard")?.addEventListener("click", () => (isUnsaved = false));
+  // These reload the page, which brings the input back unless it is discarded. The capture phase comes before that reload.
+  for (const control of document.querySelectorAll("#discard, #lang, #theme")) {
+    control.addEventListener("click", () => (isUnsaved = false), { capture: true });
+  }
   form.addEventListener("input", () => (isUnsaved = true));
   form.addEventListener("submit", () => (isUnsaved = false));
   addEventListener("beforeunload", (event) => isUnsaved && event.preventDefault());

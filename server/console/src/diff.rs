@@ -1,5 +1,6 @@
 //! The difference between two contents, line by line.
 
+use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use minijinja::{Value, context};
@@ -16,6 +17,9 @@ const CONTEXT: usize = 3;
 const ROWS_MAX: usize = 2_000;
 const LINE_CHARS_MAX: usize = 2_000;
 
+/// Characters that are shown before the change in a longer line.
+const LEAD_CHARS: usize = 200;
+
 /// Maximum lines of a content that is compared. Each line takes memory, however short it is.
 const LINES_MAX: usize = 200_000;
 
@@ -28,6 +32,17 @@ pub(crate) fn is_too_long(text: &str) -> bool {
 pub(crate) fn steps(old: &[&str], new: &[&str]) -> Vec<DiffOp> {
     let deadline = Some(Instant::now() + SEARCH_MAX);
     tasks::wait(|| similar::capture_diff_slices_deadline(Algorithm::Myers, old, new, deadline))
+}
+
+/// A changed line from shortly before its first difference to its counterpart, if the difference would otherwise be cut off.
+fn from_difference<'a>(line: &'a str, counterpart: Option<&&str>) -> Cow<'a, str> {
+    let counterpart = counterpart.copied().unwrap_or_default();
+    let equal_chars = line.chars().zip(counterpart.chars()).take_while(|(own, other)| own == other).count();
+    if equal_chars + LEAD_CHARS <= LINE_CHARS_MAX {
+        return line.into();
+    }
+    let start = line.char_indices().nth(equal_chars - LEAD_CHARS).map_or(0, |(at, _)| at);
+    format!("…{}", &line[start..]).into()
 }
 
 /// The values for the macro `diff` of the templates.
@@ -60,8 +75,13 @@ pub(crate) fn view(old: &str, new: &str) -> Value {
                 from.zip(to).for_each(|(from, to)| row("same", [Some(from), Some(to)], old[from]));
             } else {
                 (removed, added) = (removed + from.len(), added + to.len());
-                from.for_each(|at| row("del", [Some(at), None], old[at]));
-                to.for_each(|at| row("ins", [None, Some(at)], new[at]));
+                let (old_lines, new_lines) = (&old[from.clone()], &new[to.clone()]);
+                for (place, at) in from.enumerate() {
+                    row("del", [Some(at), None], &from_difference(old[at], new_lines.get(place)));
+                }
+                for (place, at) in to.enumerate() {
+                    row("ins", [None, Some(at)], &from_difference(new[at], old_lines.get(place)));
+                }
             }
         }
     }

@@ -96,6 +96,11 @@ impl Failure {
         }
     }
 
+    /// The same cause with other sentences.
+    pub(crate) fn reworded(self, english: &str, chinese: &str) -> Self {
+        Failure::new(self.status, english, chinese).because(self.detail)
+    }
+
     pub(crate) fn sentence(&self, is_chinese: bool) -> &str {
         if is_chinese { &self.chinese } else { &self.english }
     }

@@ -17,7 +17,7 @@ macro_rules! templates {
 }
 
 const TEMPLATES: &[(&str, &str)] = templates!(
-    "frame" "parts" "error" "confirm" "login" "password" "configs" "config" "edit" "history" "listeners" "transfer"
+    "frame" "parts" "error" "confirm" "login" "unavailable" "password" "configs" "config" "edit" "history" "listeners" "transfer"
     "services" "service" "settings" "instance" "subscribers" "namespaces" "users" "roles" "permissions" "cluster" "clients"
     "deleted" "listening" "compare" "mcp-servers" "mcp-server" "mcp-edit" "agents" "agent" "agent-edit" "library" "library-entry" "alarms"
 );

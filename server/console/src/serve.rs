@@ -2,7 +2,7 @@
 //! 1. requests that a page of another origin sends are rejected
 //! 2. the user is known by the session cookie, which holds a token of the API. The API itself ignores that cookie
 //! 3. without a required login, the login form is shown. It repeats the request, so an expired session loses no input
-//!    but passwords and files, for which the page asks again
+//!    but passwords and files, for which the page asks again. A node that cannot check logins says so instead
 //! 4. the page is shown, or its action runs once. A rejected action shows the page again, with the input and the reason
 
 use futures::future::BoxFuture;
@@ -111,6 +111,11 @@ async fn respond(visit: &mut Visit<'_>, headers: &mut Vec<(&'static str, String)
         headers.push(cookies::set(request, cookies::SESSION, "", 0));
         return (Reply::Go(String::new()), None);
     }
+    if request.needs_login
+        && let Err(cause) = visit.host.auth()
+    {
+        return session::unavailable(visit, cause);
+    }
     match session::identify(visit).await {
         Ok(None) => {}
         Ok(Some((token, seconds))) => {
@@ -143,10 +148,12 @@ async fn respond(visit: &mut Visit<'_>, headers: &mut Vec<(&'static str, String)
             Err(rejected) => failure = Some(rejected),
         }
     }
+    // The form is gone with the thing that it edits, so this page hands the input back.
+    let error_page = || Reply::Page("error", context! { fields => visit.to_repeat(&[]) });
     match pages::show(visit).await {
-        Ok(Reply::Go(_)) if failure.is_some() => (Reply::Page("error", context! {}), failure),
+        Ok(Reply::Go(_)) if failure.is_some() => (error_page(), failure),
         Ok(reply) => (reply, failure),
-        Err(error) => (Reply::Page("error", context! {}), failure.or(Some(error))),
+        Err(error) => (error_page(), failure.or(Some(error))),
     }
 }
 
@@ -160,7 +167,8 @@ async fn frame(visit: &Visit<'_>, template: &str, failure: Option<Failure>) -> V
     // Alarms name paths, members and configurations of any namespace.
     let sees_cluster = is_inside && visit.may(resource::ADMIN, Action::Read);
     // Back and reload must not repeat an action, its notice, or a choice of theme or language.
-    let is_passing = request.is_post || ["done", "lang", "theme"].iter().any(|name| visit.given(name).is_some());
+    let is_passing =
+        request.is_post || ["done", "failed", "lang", "theme"].iter().any(|name| visit.given(name).is_some());
     context! {
         template, is_inside, namespaces, sees_cluster, is_passing,
         base => [request.context_path, HOME].concat(),

@@ -14,6 +14,7 @@ use tandem_config::store::write::Source;
 use crate::exchange::Request;
 use crate::failure::Failure;
 use crate::host::Host;
+use crate::line_ends;
 
 /// Rows on a page of a list.
 pub(crate) const ROWS: usize = 50;
@@ -51,6 +52,10 @@ const OF_VIEWS: [&str; 25] = [
     "shelf",
     "create",
 ];
+/// The choices in the form of a clone. They belong to its view, so that they outlast the question before it.
+const OF_CLONE: [&str; 3] = ["to", "to_group", "policy"];
+/// Maximum number of ticked rows. The URL has them all.
+pub(crate) const PICKS_MAX: usize = 500;
 /// The beginning of the parameter that ticks a row.
 const PICK: &str = "pick.";
 /// Marks a repeated request that has lost a password or a file.
@@ -70,6 +75,11 @@ pub(crate) fn encode(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
+/// Adds ticked rows to a URL that is ready for one more parameter.
+pub(crate) fn with_picks(url: String, picks: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    picks.into_iter().fold(url, |url, pick| url + PICK + &encode(pick.as_ref()) + "=on&")
+}
+
 impl<'a> Visit<'a> {
     pub(crate) fn given(&self, name: &str) -> Option<&'a str> {
         self.request.params.iter().find(|(known, _)| *known == name).map(|(_, value)| *value)
@@ -83,6 +93,18 @@ impl<'a> Visit<'a> {
     /// A parameter without blanks around it.
     pub(crate) fn text(&self, name: &str) -> &'a str {
         self.raw(name).trim()
+    }
+
+    /// The new text of a field that the page has filled with `shown`, without blanks around it. `None` if the user has left the
+    /// field as it was: the stored value must then keep its blanks and line ends.
+    pub(crate) fn edited(&self, name: &str, shown: &str) -> Option<String> {
+        let typed = line_ends::restore(shown, self.raw(name));
+        (typed != shown).then(|| typed.trim().to_owned())
+    }
+
+    /// The text of such a field, whether it was edited or not.
+    pub(crate) fn edited_or(&self, name: &str, shown: &str) -> String {
+        self.edited(name, shown).unwrap_or_else(|| shown.to_owned())
     }
 
     /// A parameter of `least` to `most` characters. `label` names it in English and Chinese.
@@ -101,9 +123,9 @@ impl<'a> Visit<'a> {
         self.field(name, ["The search text", "搜索内容"], 0, SEARCH_CHARS_MAX)
     }
 
-    /// The ticked rows of a page.
+    /// The ticked rows of a list. They may exceed [`PICKS_MAX`] by a page, so that the user can see that and untick some.
     pub(crate) fn picks(&self) -> BTreeSet<&'a str> {
-        self.request.params.iter().filter_map(|(name, _)| name.strip_prefix(PICK)).take(ROWS).collect()
+        self.request.params.iter().filter_map(|(name, _)| name.strip_prefix(PICK)).take(PICKS_MAX + ROWS).collect()
     }
 
     /// The chosen namespace; empty for the default one.
@@ -215,7 +237,7 @@ impl<'a> Visit<'a> {
 
     /// The rows of the wanted page, and the position in a list of `total` entries.
     pub(crate) fn list(&self, rows: Vec<Value>, total: usize) -> Value {
-        let url = self.url_without(&["page"]);
+        let url = with_picks(self.url_without(&["page"]), self.picks());
         context! { rows, total, url, page => self.page(), pages => total.div_ceil(ROWS).max(1) }
     }
 
@@ -229,9 +251,15 @@ impl<'a> Visit<'a> {
         self.request.query.split('&').filter(is_kept).fold(format!("{page}?"), |url, pair| url + pair + "&")
     }
 
-    /// The same with the ticked rows. Forms do not use it, because they send their own ticks.
+    /// The same with the ticked rows and the choices of a clone. Forms do not use it, because they send those themselves.
     pub(crate) fn view(&self) -> String {
-        self.picks().into_iter().fold(self.url_without(&[]), |url, pick| format!("{url}{PICK}{}=on&", encode(pick)))
+        let mut url = with_picks(self.url_without(&[]), self.picks());
+        for name in OF_CLONE {
+            if let Some(value) = self.given(name).filter(|value| value.chars().count() <= SEARCH_CHARS_MAX) {
+                url += &format!("{name}={}&", encode(value));
+            }
+        }
+        url
     }
 
     /// Whether the action has a password or a file, which no form can repeat.

@@ -6,6 +6,7 @@ use tandem_auth::manage::{Filter, Refusal};
 use tandem_auth::resource;
 use tandem_database::page::Page;
 
+use super::permission_pattern::can_match_data;
 use super::question::{Subject, ask_first};
 use super::session::{new_password, set_password};
 use super::{Outcome, Reply, done};
@@ -93,6 +94,7 @@ async fn question(visit: &Visit<'_>, action: &str) -> Result<Option<Reply>, Fail
             }
             let (mut subject, of_user) = (Subject::named(name), Filter { user: name, ..Filter::default() });
             for held in visit.host.auth()?.roles(of_user, 1, ROWS as i32).await?.page_items {
+                subject.state += &format!("{}\n", held.role);
                 note_orphans(visit, &held.role, &mut subject).await?;
             }
             ask_first(
@@ -124,8 +126,7 @@ fn typed_resource(visit: &Visit<'_>) -> Result<String, Failure> {
         _ if OF_CLUSTER.contains(&within) => within.to_owned(),
         _ => format!("{}:{within}", resource::namespace(visit.text("namespace"))),
     };
-    let is_of_data = pattern.matches(':').count() >= 2 || pattern.ends_with(":*") || pattern == "*";
-    if !is_of_data && !OF_CLUSTER.iter().any(|name| resource::is_match(&pattern, name)) {
+    if !can_match_data(&pattern) && !OF_CLUSTER.iter().any(|name| resource::is_match(&pattern, name)) {
         return Err(Failure::invalid(
             "This pattern would match nothing. In a namespace, write *:*, GROUP:config/NAME, GROUP:naming/NAME or *:ai/NAME.",
             "此模式不会匹配任何资源。命名空间内请写 *:*、分组:config/名称、分组:naming/名称 或 *:ai/名称。",

@@ -1,12 +1,14 @@
 //! The editor of an agent. What has no field of its own is edited as JSON.
 
 use serde_json::json;
-use tandem_ai::agent::{BY_URL, Card};
+use tandem_ai::agent::{ADDED_FIELDS, BY_URL, Card};
 use tandem_common::compat::Parameter;
+use url::Url;
 
 use super::Outcome;
 use super::agents::Stored;
-use super::ai::{self, Fields, Purpose, registries};
+use super::ai::{self, registries};
+use super::ai_form::{Fields, Purpose, document, object_of};
 use crate::failure::Failure;
 use crate::visit::Visit;
 
@@ -21,9 +23,9 @@ const TEXTS: [(&str, &str); 6] = [
 ];
 
 /// The fields of a stored version, or those of a new agent.
-fn fields_of(stored: Option<&Stored>) -> Fields {
-    let blank = || ai::object_of(&json!({"preferredTransport": "JSONRPC", "protocolVersion": "0.3.0"}));
-    let (mut fields, mut rest) = (Fields::default(), stored.map_or_else(blank, |it| ai::object_of(&it.detail.card)));
+pub(super) fn fields_of(stored: Option<&Stored>) -> Fields {
+    let blank = || object_of(&json!({"preferredTransport": "JSONRPC", "protocolVersion": "0.3.0"}));
+    let (mut fields, mut rest) = (Fields::default(), stored.map_or_else(blank, |it| object_of(&it.detail.card)));
     for (name, key) in TEXTS {
         fields.set(name, rest.shift_remove(key));
     }
@@ -43,19 +45,38 @@ pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
     fields_of(read(visit).await?.as_ref()).page(visit, "agent-edit")
 }
 
+/// Checks a new URL. That of a gRPC agent may be only a host and a port.
+fn check_url(url: &str) -> Result<(), Failure> {
+    let whole = if url.contains("://") { url.to_owned() } else { format!("grpc://{url}") };
+    match Url::parse(&whole) {
+        Ok(parsed) if parsed.has_host() && (url.contains("://") || parsed.port().is_some()) => Ok(()),
+        _ => Err(Failure::invalid(
+            "The URL of an agent is like https://example.com/a2a, or HOST:PORT for gRPC.",
+            "Agent 的 URL 应形如 https://example.com/a2a；gRPC 可写作 主机:端口。",
+        )),
+    }
+}
+
 pub(super) async fn store(visit: &Visit<'_>) -> Outcome {
     let (registries, stored) = (registries(visit)?, read(visit).await?);
     let before = fields_of(stored.as_ref());
     let typed = before.typed(visit);
-    let mut whole = typed.object("rest", ["Further fields", "其他字段"])?;
-    whole.extend(TEXTS.map(|(name, key)| (key.to_owned(), typed.get(name).into())));
-    let (mut card, registration): (Card, _) = (ai::document(&whole.into())?, typed.get("registration"));
+    let mut whole = typed.further(TEXTS.map(|(_, key)| key).into_iter().chain(ADDED_FIELDS))?;
+    whole.extend(TEXTS.map(|(name, key)| (key.to_owned(), typed.value(name))));
+    if typed.is_edited("url") {
+        check_url(typed.get("url"))?;
+    }
+    let (mut card, registration): (Card, _) = (document(&whole.into())?, typed.get("registration"));
     // A card of A2A 1.0 has its URL once more, as its first interface.
     if let Some(preferred) = card.supported_interfaces.iter_mut().flatten().find(|it| it.url == before.get("url")) {
         preferred.url.clone_from(&card.url);
-        preferred.transport.clone_from(&card.preferred_transport);
-        preferred.protocol_binding.clone_from(&card.preferred_transport);
-        preferred.protocol_version.clone_from(&card.profile.protocol_version);
+        if typed.is_edited("transport") {
+            preferred.transport.clone_from(&card.preferred_transport);
+            preferred.protocol_binding.clone_from(&card.preferred_transport);
+        }
+        if typed.is_edited("protocol") {
+            preferred.protocol_version.clone_from(&card.profile.protocol_version);
+        }
     }
     typed.check(visit, &before, &stored.as_ref().map(Stored::versions).unwrap_or_default())?;
     let Some(stored) = stored else {

@@ -3,26 +3,36 @@
 use minijinja::context;
 use tandem_ai::agent::{BY_SERVICE, BY_URL, Detail, Summary};
 
-use super::ai::{self, Deletion, registries, shown};
-use super::{Outcome, Reply};
+use super::ai::{self, Deletion, Entry, registries, shown};
+use super::{Outcome, Reply, agent_form};
 use crate::failure::Failure;
 use crate::visit::Visit;
 
 pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
     let registries = registries(visit)?;
-    let brief = |it: Summary| Brief {
-        description: (it.profile.version == it.latest_published_version).then(|| shown(&it.profile.description)),
-        name: it.profile.name,
-        latest: it.latest_published_version,
-        versions: it.version_details.len(),
+    let brief = |it: Summary| {
+        let described = usual_version(&it).to_owned();
+        Brief {
+            description: (it.profile.version.as_ref() == Some(&described)).then(|| shown(&it.profile.description)),
+            described,
+            name: it.profile.name,
+            latest: it.latest_published_version,
+            versions: it.version_details.len(),
+        }
     };
     let mut page = registries.agents(ai::listing(visit)?, brief).await?;
     for row in page.page_items.iter_mut().filter(|row| row.description.is_none()) {
-        let latest = registries.agent_card(&row.name, "", BY_URL).await;
-        row.description = latest.ok().map(|it| shown(&it.card.profile.description));
+        let card = registries.agent_card(&row.name, &row.described, BY_URL).await;
+        row.description = card.ok().map(|it| shown(&it.card.profile.description));
     }
-    let row = |Brief { name, latest, versions, description }| context! { name, latest, versions, description };
+    let row = |Brief { name, latest, versions, description, .. }| context! { name, latest, versions, description };
     ai::list(visit, "agents", page.map(row))
+}
+
+/// The version that is shown unless another one is chosen. An agent has no latest version after that was deleted.
+fn usual_version(summary: &Summary) -> &str {
+    let last = summary.version_details.last().map(|last| &last.version);
+    summary.latest_published_version.as_ref().or(last).map_or("", String::as_str)
 }
 
 /// A row of the list.
@@ -30,7 +40,9 @@ struct Brief {
     name: String,
     latest: Option<String>,
     versions: usize,
-    /// That of the latest version. A summary has that of the version that was written last.
+    /// The version whose description the row shows.
+    described: String,
+    /// A summary has the description of the version that was written last, so it may have to be read from the card.
     description: Option<minijinja::Value>,
 }
 
@@ -45,10 +57,7 @@ impl Stored {
     pub(super) async fn read(visit: &Visit<'_>, version: &str) -> Result<Self, Failure> {
         let (registries, name) = (registries(visit)?, visit.raw("entry"));
         let summary = registries.agent(name).await?;
-        // The latest version may have been deleted.
-        let usual =
-            summary.latest_published_version.as_ref().or(summary.version_details.last().map(|last| &last.version));
-        let version = usual.filter(|_| version.is_empty()).map_or(version, String::as_str).to_owned();
+        let version = if version.is_empty() { usual_version(&summary) } else { version }.to_owned();
         Ok(Stored { detail: registries.agent_card(name, &version, BY_URL).await?, summary, version })
     }
 
@@ -80,7 +89,9 @@ pub(super) async fn make_latest(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
     let (stored, name) = (Stored::read(visit, ai::named_version(visit)?).await?, visit.raw("entry"));
-    let deletion = Deletion::of(visit, name, &stored.versions(), stored.latest())?;
+    let state = agent_form::fields_of(Some(&stored)).state();
+    let entry = Entry { name, versions: stored.versions(), latest: stored.latest(), successor: None, state };
+    let deletion = Deletion::of(visit, entry)?;
     if let Some(question) = deletion.question(visit) {
         return Ok(question);
     }

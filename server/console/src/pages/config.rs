@@ -1,4 +1,4 @@
-//! One configuration: its content and beta release, its history, and its listeners.
+//! One configuration: its content and releases, and its listeners.
 
 use minijinja::{Value, context};
 use tandem_auth::resource::Action;
@@ -6,16 +6,13 @@ use tandem_config::key::ConfigKey;
 use tandem_config::labels::Listener;
 use tandem_config::notices::Kind;
 use tandem_config::releases::Item;
-use tandem_config::store::history::{Change, Entries};
-use tandem_config::store::write::Special;
 
-use super::configs::{ask_before_deletion, title};
-use super::question::{Subject, ask_first};
-use super::{Outcome, Reply, done, gray, rules};
+use super::configs::ask_before_deletion;
+use super::{Outcome, Reply, gray, rules};
 use crate::diff;
 use crate::failure::Failure;
 use crate::render::shortened;
-use crate::visit::{ROWS, Visit, encode};
+use crate::visit::{Visit, encode};
 
 /// Maximum characters of a content on its page. The editor and the export have all of it.
 const SHOWN_CHARS_MAX: usize = 500_000;
@@ -64,51 +61,16 @@ pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
     let key = key(visit, Action::Write)?;
+    let configs = visit.host.configs()?;
+    configs.look(&key).await;
+    if configs.cache.get(&key).is_none() {
+        return Err(Failure::absent("This configuration is deleted already.", "此配置已被删除。"));
+    }
     if let Some(question) = ask_before_deletion(visit, std::slice::from_ref(&key))? {
         return Ok(question);
     }
     visit.configs()?.remove(&key, &visit.source()).await?;
     Ok(Reply::Go(format!("history?{}&done=deleted", query(&key))))
-}
-
-pub(super) async fn stop_beta(visit: &Visit<'_>) -> Outcome {
-    let key = key(visit, Action::Write)?;
-    let beta = visit.host.configs()?.store.beta(&key).await?.ok_or_else(gray::ended)?;
-    let subject = Subject::named(format!("{} ({})", title(&key), beta.beta_ips.unwrap_or_default()));
-    let english = "Stop the beta release? Its content is discarded.";
-    if let Some(question) = ask_first(visit, english, "停止 Beta 发布？其内容将被丢弃。", &[subject]) {
-        return Ok(question);
-    }
-    visit.configs()?.remove_special(&key, &Special::Beta(String::new())).await?;
-    done(visit, "stopped")
-}
-
-/// The entry of the history with this id. It must belong to the configuration whose permission was checked.
-pub(super) async fn change(visit: &Visit<'_>, key: &ConfigKey, id: &str) -> Result<Change, Failure> {
-    let found = visit.host.configs()?.store.change_with_content(id.parse().unwrap_or(-1)).await?;
-    found
-        .filter(|change| change.key() == *key)
-        .ok_or_else(|| Failure::absent("There is no such version.", "该历史版本不存在。"))
-}
-
-pub(super) async fn history(visit: &Visit<'_>) -> Outcome {
-    let (key, store) = (key(visit, Action::Read)?, &visit.host.configs()?.store);
-    let row = |it: &Change| {
-        context! {
-            id => &it.id, operation => it.op_type.trim(), time => it.times_ms[1], author => it.src_user.as_deref(),
-            address => it.src_ip.as_deref(),
-        }
-    };
-    let mut chosen = Value::UNDEFINED;
-    if let Some(id) = visit.given("version") {
-        let (change, present) = (change(visit, &key, id).await?, store.detail(&key).await?);
-        let diff =
-            diff::view(change.content.as_deref().unwrap_or_default(), present.as_ref().map_or("", |it| &it.content));
-        chosen = context! { entry => row(&change), diff };
-    }
-    let found = store.changes(&key, Entries::Formal, visit.page() as i32, ROWS as i32).await?;
-    let list = visit.list(found.page_items.iter().map(row).collect(), found.total_count as usize);
-    Ok(Reply::Page("history", context! { config => heading(visit, &key), list, chosen }))
 }
 
 /// Members take 200 ms to sample their listeners. So the page comes with those of this node, and its script asks for all.

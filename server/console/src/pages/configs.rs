@@ -2,17 +2,18 @@
 //! contents that the memory lacks.
 
 use memchr::memmem::Finder;
-use minijinja::context;
+use minijinja::{Value, context};
 use tandem_auth::resource::{self, Action, Kind};
 use tandem_common::tasks;
 use tandem_config::cache::Cache;
 use tandem_config::key::ConfigKey;
+use tandem_config::releases::Item;
 use tandem_config::store::search::Search;
 
 use super::question::{Subject, ask_first};
 use super::{Outcome, Reply, done, is_found, namespaces, rules, selection};
 use crate::failure::Failure;
-use crate::visit::{ROWS, Visit, encode};
+use crate::visit::{PICKS_MAX, ROWS, Visit, encode, with_picks};
 
 /// The start page: the configurations of the first namespace that the user sees.
 pub(super) async fn home(visit: &Visit<'_>) -> Outcome {
@@ -82,7 +83,18 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
     };
     let rows = visit.on_page(&found).map(row).collect();
     let may_write = visit.may_some(Kind::Config, namespace, Action::Write);
-    Ok(Reply::Page("configs", context! { list => visit.list(rows, found.len()), may_write }))
+    let page = context! { list => visit.list(rows, found.len()), selection => selection_in(visit, &found)?, may_write };
+    Ok(Reply::Page("configs", page))
+}
+
+/// The selection beyond the rows of the page, which the form of the list sends along with its own ticks.
+fn selection_in(visit: &Visit<'_>, found: &[ConfigKey]) -> Result<Value, Failure> {
+    let selected = selection::existing(visit)?;
+    let on_page: Vec<_> = visit.on_page(found).collect();
+    let elsewhere: Value = selected.iter().filter(|key| !on_page.contains(key)).map(selection::token).collect();
+    let can_select_all = (ROWS + 1..=PICKS_MAX).contains(&found.len());
+    let all_url = can_select_all.then(|| with_picks(visit.url_without(&[]), found.iter().map(selection::token)));
+    Ok(context! { count => selected.len(), elsewhere, all_url })
 }
 
 /// Sorts by data id, and before that by the chosen order.
@@ -104,11 +116,18 @@ pub(super) fn title(key: &ConfigKey) -> String {
     format!("{} / {group} / {data_id}", namespaces::in_registry(&namespace))
 }
 
+/// A text that changes with every publication of a configuration, for all clients or for some.
+pub(super) fn state(item: &Item) -> String {
+    let releases = item.formal.iter().chain(item.beta.iter().map(|(release, _)| release)).chain(item.grays());
+    releases.map(|release| format!("{} {}\n", release.md5, release.modified_ms)).collect()
+}
+
 /// The question before configurations are deleted. It names the releases that end with them.
 pub(super) fn ask_before_deletion(visit: &Visit<'_>, keys: &[ConfigKey]) -> Result<Option<Reply>, Failure> {
     let cache = &visit.host.configs()?.cache;
     let subject = |key: &ConfigKey| {
-        let (mut subject, item) = (Subject::named(title(key)), cache.get(key).unwrap_or_default());
+        let item = cache.get(key).unwrap_or_default();
+        let mut subject = Subject::named(title(key)).in_state(state(&item));
         if let Some((_, addresses)) = &item.beta {
             let addresses = addresses.join(",");
             subject.note(format!("Its beta for {addresses} ends."), format!("面向 {addresses} 的 Beta 将结束。"));
@@ -118,9 +137,9 @@ pub(super) fn ask_before_deletion(visit: &Visit<'_>, keys: &[ConfigKey]) -> Resu
         }
         subject
     };
-    let english = "Delete for all clients? The history can restore the ordinary content.";
+    let english = "Delete for all clients? The history keeps the contents.";
     let subjects: Vec<_> = keys.iter().map(subject).collect();
-    Ok(ask_first(visit, english, "对所有客户端删除？正式内容可从历史版本恢复。", &subjects))
+    Ok(ask_first(visit, english, "对所有客户端删除？内容保留在历史版本中。", &subjects))
 }
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use minijinja::{Value, context};
 use tandem_auth::resource::Action;
 use tandem_common::tasks;
 use tandem_config::file_type;
@@ -9,10 +10,11 @@ use tandem_config::key::ConfigKey;
 use tandem_config::labels::LabelRule;
 use tandem_config::publish::Publication;
 use tandem_config::releases::Item;
+use tandem_config::store::history::ReleaseEntry;
 use tandem_config::store::search::{Detail, Listed};
-use tandem_config::store::write::Formal;
+use tandem_config::store::write::{Formal, Special};
 
-use super::{config, gray, rules};
+use super::{config, gray, history, rules};
 use crate::basis::fingerprint;
 use crate::failure::Failure;
 use crate::line_ends;
@@ -56,6 +58,17 @@ pub(super) fn notes_of(stored: Option<&Detail>) -> Notes {
     notes.map(|notes| notes.map(|note| note.clone().unwrap_or_default())).unwrap_or_default()
 }
 
+pub(super) fn notes_of_former(former: &Formal) -> Notes {
+    [&former.file_type, &former.desc, &former.app_name, &former.config_tags]
+        .map(|note| note.clone().unwrap_or_default())
+}
+
+/// The values for the macro `changed_notes` of the templates.
+pub(super) fn changed_notes(before: &Notes, after: &Notes) -> Value {
+    let differing = (0..before.len()).filter(|at| before[*at] != after[*at]);
+    differing.map(|at| context! { at, old => &before[at], new => &after[at] }).collect()
+}
+
 fn fingerprint_of(contents: &[&str], notes: &Notes) -> String {
     let parts = contents.iter().copied().chain(notes.iter().map(String::as_str));
     fingerprint(&parts.map(fingerprint).collect::<String>())
@@ -72,15 +85,46 @@ pub(super) struct Input {
 }
 
 impl Input {
-    /// What a form has sent. Lines that are in `original` keep their ends.
-    pub(super) fn typed(visit: &Visit<'_>, original: &str) -> Input {
-        let [kind, desc, app] = ["type", "desc", "app"].map(|name| visit.text(name).to_owned());
+    /// What a form has sent that was filled with `shown`. A field that the user has left alone keeps its value, and so does each
+    /// line of the content.
+    fn typed(visit: &Visit<'_>, shown: Input) -> Input {
+        let [kind, desc, app, tags] = shown.notes;
+        let tidy_addresses = |typed: String| rules::tidy_list(&typed.replace([' ', ';', '；'], ","));
         Input {
-            content: tasks::wait(|| line_ends::restore(original, visit.raw("content"))),
-            notes: [kind, desc, app, rules::tidy_list(visit.raw("tags"))],
-            beta_addresses: rules::tidy_list(&visit.raw("beta").replace([' ', ';', '；'], ",")),
-            gray: gray::Typed::read(visit),
+            content: tasks::wait(|| line_ends::restore(&shown.content, visit.raw("content"))),
+            notes: [
+                visit.edited_or("type", &kind),
+                visit.edited_or("desc", &desc),
+                visit.edited_or("app", &app),
+                visit.edited("tags", &tags).map_or(tags, |typed| rules::tidy_list(&typed)),
+            ],
+            beta_addresses: visit.edited("beta", &shown.beta_addresses).map_or(shown.beta_addresses, tidy_addresses),
+            gray: gray::Typed::read(visit, &shown.gray),
         }
+    }
+
+    /// The fields exactly as a form has sent them, to show them again.
+    pub(super) fn sent(visit: &Visit<'_>) -> Input {
+        let field = |name| visit.raw(name).to_owned();
+        Input {
+            content: field("content"),
+            notes: ["type", "desc", "app", "tags"].map(field),
+            beta_addresses: field("beta"),
+            gray: gray::Typed { name: field("gray"), expression: field("rule"), priority: field("priority") },
+        }
+    }
+
+    /// Fills in the clients of a release from the history. Its content must not reach all clients by mistake.
+    fn address_to(&mut self, release: &ReleaseEntry) -> Result<(), Failure> {
+        match &release.clients {
+            Some(Special::Beta(addresses)) => self.beta_addresses.clone_from(addresses),
+            Some(Special::Labels(rule)) => self.gray = gray::Typed::of(rule),
+            Some(Special::Tag(_)) | None => {
+                let english = "The console cannot publish this kind of release. Use the API.";
+                return Err(Failure::invalid(english, "控制台无法发布此类灰度，请使用 API。"));
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn is_for_all(&self) -> bool {
@@ -114,16 +158,21 @@ impl<'a> Draft<'a> {
         };
         let start = match origin {
             Origin::History(id) => {
-                let former = store.former_version(&config::change(visit, &key, id).await?).await?;
-                let notes = [&former.file_type, &former.desc, &former.app_name, &former.config_tags];
-                input.notes = notes.map(|note| note.clone().unwrap_or_default());
-                former
+                let change = history::change(visit, &key, id).await?;
+                if let Some(release) = &change.release {
+                    input.address_to(release)?;
+                    version(change.content.as_deref().unwrap_or_default(), &change.encrypted_data_key)
+                } else {
+                    let former = store.former_version(&change).await?;
+                    input.notes = notes_of_former(&former);
+                    former
+                }
             }
             Origin::Gray(name) | Origin::PromotedGray(name) if let Some((rule, release)) = releases.named(name) => {
                 if origin == Origin::Gray(name) {
                     input.gray = gray::Typed::of(rule);
                 }
-                version(&gray::content(release), release.data_key.as_deref().unwrap_or_default())
+                version(&release.text(), release.data_key.as_deref().unwrap_or_default())
             }
             Origin::Beta | Origin::PromotedBeta if let Some(beta) = &beta => {
                 if origin == Origin::Beta {
@@ -131,18 +180,32 @@ impl<'a> Draft<'a> {
                 }
                 version(&beta.content, &beta.encrypted_data_key)
             }
-            // A release that has ended meanwhile leaves the stored content to start from.
+            // This includes a release that has ended: see `has_lost_origin`.
             _ => stored.as_ref().map(|it| version(&it.content, &it.encrypted_data_key)).unwrap_or_default(),
         };
-        let input = match visit.request.is_post {
-            true => Input::typed(visit, &start.content),
-            false => Input { content: start.content.to_string(), ..input },
-        };
+        input.content = start.content.to_string();
+        if visit.request.is_post {
+            input = Input::typed(visit, input);
+        }
         Ok(Draft { key, origin, stored, beta, releases, start, input })
     }
 
     pub(super) fn exists(&self) -> bool {
         self.stored.is_some() || self.beta.is_some() || self.releases.has_grays()
+    }
+
+    /// Whether the release that the editor was opened for has ended.
+    pub(super) fn has_lost_origin(&self) -> bool {
+        match self.origin {
+            Origin::Beta | Origin::PromotedBeta => self.beta.is_none(),
+            Origin::Gray(name) | Origin::PromotedGray(name) => self.releases.named(name).is_none(),
+            Origin::Stored | Origin::History(_) => false,
+        }
+    }
+
+    /// Whether the stored configuration has no type. It gets none unless the user chooses one.
+    pub(super) fn lacks_type(&self) -> bool {
+        self.stored.as_ref().is_some_and(|stored| stored.file_type.as_deref().is_none_or(str::is_empty))
     }
 
     pub(super) fn is_encrypted(&self) -> bool {
@@ -160,7 +223,7 @@ impl<'a> Draft<'a> {
     /// The notes that a publication stores.
     pub(super) fn notes(&self) -> Notes {
         let (mut notes, [data_id, ..]) = (self.input.notes.clone(), self.key.parts());
-        if notes[0].is_empty() {
+        if notes[0].is_empty() && !self.lacks_type() {
             let by_name = if data_id.ends_with(".toml") { Some("toml") } else { file_type::of_data_id(&data_id) };
             by_name.unwrap_or(file_type::DEFAULT).clone_into(&mut notes[0]);
         }
@@ -170,7 +233,7 @@ impl<'a> Draft<'a> {
     /// The content of the release that a publication replaces. `None` if it creates one.
     pub(super) fn replaced(&self) -> Option<Cow<'_, str>> {
         match (self.input.gray.is_given(), self.input.beta_addresses.is_empty()) {
-            (true, _) => self.releases.named(&self.input.gray.name).map(|(_, it)| gray::content(it).into()),
+            (true, _) => self.releases.named(&self.input.gray.name).map(|(_, it)| it.text()),
             (false, false) => self.beta.as_ref().map(|beta| Cow::from(&beta.content)),
             (false, true) => self.stored.as_ref().map(|stored| Cow::from(&stored.content)),
         }
@@ -189,6 +252,15 @@ impl<'a> Draft<'a> {
             _ => return None,
         };
         self.releases.named(name).map(|(rule, _)| rule)
+    }
+
+    /// The present content of the release that ends with the publication.
+    pub(super) fn ended_content(&self) -> Option<Cow<'_, str>> {
+        match self.ended_gray() {
+            Some(rule) => self.releases.by_labels.get(rule).map(|release| release.text()),
+            None if self.ends_beta() => self.beta.as_ref().map(|beta| Cow::from(&beta.content)),
+            None => None,
+        }
     }
 
     /// Whether a publication would change nothing.
@@ -216,17 +288,33 @@ impl<'a> Draft<'a> {
         fingerprint_of(&[content, beta_addresses, self.key.as_str(), name, expression, priority], notes)
     }
 
+    /// The version to publish. It names only the attributes that change, so that the others stay exactly as they are.
+    fn formal(&self) -> Formal {
+        let stored_notes = notes_of(self.stored.as_ref());
+        let mut named = self.notes().map(Some);
+        if self.exists() {
+            for (note, stored_note) in named.iter_mut().zip(&stored_notes) {
+                note.take_if(|note| note == stored_note);
+            }
+        }
+        let [kind, desc, mut app_name, config_tags] = named;
+        if self.replaced().is_none() {
+            // A new beta or gray release gets the application of its configuration.
+            let [_, _, app, _] = &self.input.notes;
+            app_name = Some(app.clone());
+        }
+        // A former version may have a type that only an import can store.
+        let storable = |kind: String| {
+            if self.start.file_type.as_ref() == Some(&kind) { kind } else { file_type::published(&kind) }
+        };
+        let content = self.input.content.as_str().into();
+        Formal { content, app_name, config_tags, desc, file_type: kind.map(storable), ..self.start.clone() }
+    }
+
     /// The publication, with its rule if it is a gray release. The review fails for all that the write would refuse.
     pub(super) fn publication(&self, visit: &Visit<'_>) -> Result<(Publication, Option<LabelRule>), Failure> {
-        let ([data_id, group, tenant], [kind, desc, app, tags]) = (self.key.parts(), self.notes());
-        let formal = Formal {
-            content: self.input.content.as_str().into(),
-            app_name: Some(app),
-            config_tags: Some(tags),
-            desc: Some(desc),
-            file_type: Some(file_type::published(&kind)),
-            ..self.start.clone()
-        };
+        let [data_id, group, tenant] = self.key.parts();
+        let formal = self.formal();
         rules::check(visit, &self.key, &formal)?;
         let rule = if self.input.is_for_all() { None } else { self.check_release(visit)? };
         // The column counts for the CAS, and other programs may have written the content without it.
@@ -244,10 +332,10 @@ impl<'a> Draft<'a> {
                 "灰度规则和 Beta 地址只能二选一，请清空其中一项。",
             ));
         }
-        let ([kind, desc, app, tags], [old_kind, old_desc, old_app, old_tags]) =
-            (&self.input.notes, notes_of(self.stored.as_ref()));
+        let [kind, other_notes @ ..] = &self.input.notes;
+        let [old_kind, old_other_notes @ ..] = notes_of(self.stored.as_ref());
         let keeps_type = kind.is_empty() || self.stored.is_none() || *kind == old_kind;
-        if !keeps_type || desc != old_desc.trim() || app != old_app.trim() || *tags != rules::tidy_list(&old_tags) {
+        if !keeps_type || *other_notes != old_other_notes {
             return Err(Failure::invalid(
                 "A beta or gray release holds only a content. Change type, description, application and tags in a release to all.",
                 "Beta 和灰度发布只包含内容。格式、描述、应用和标签请在全量发布时修改。",

@@ -7,7 +7,7 @@
 //! | `seen`: the input whose diff was shown | that the input is still the same |
 //! | `despite`: the user accepts a syntax error | this, or content without an error |
 //!
-//! Otherwise the editor is shown again, with the input and its diff against the stored content.
+//! Otherwise the editor is shown again, with the input, its diff against the stored content, and the reason.
 
 use minijinja::{Value, context};
 use tandem_auth::resource::{self, Action};
@@ -19,7 +19,7 @@ use tandem_config::permitted::AccessError;
 use tandem_config::publish::STALE_MD5;
 use tandem_config::store::write::Special;
 
-use super::draft::{Draft, Input, Origin, notes_of};
+use super::draft::{Draft, Input, Origin, changed_notes, notes_of};
 use super::{Outcome, Reply, config, gray};
 use crate::failure::Failure;
 use crate::syntax::{self, Mistake};
@@ -44,7 +44,7 @@ async fn reach(visit: &Visit<'_>, draft: &Draft<'_>, rule: Option<&LabelRule>) -
         None if draft.input.is_for_all() => {
             matches!(others.kind_for(&it.address, &it.labels), None | Some(Kind::Formal))
         }
-        None => draft.input.beta_addresses.split(',').any(|address| address == it.address),
+        None => draft.input.beta_addresses.split(',').any(|address| address.trim() == it.address),
     };
     let reached: Vec<_> = all.iter().filter(is_reached).collect();
     let row = |it: &&Listener| context! { address => &it.address, labels => gray::labels_of(it) };
@@ -56,14 +56,16 @@ async fn reach(visit: &Visit<'_>, draft: &Draft<'_>, rule: Option<&LabelRule>) -
 async fn reviewed(visit: &Visit<'_>, draft: &Draft<'_>) -> Outcome {
     let (input, (_, rule)) = (&draft.input, draft.publication(visit)?);
     let (checked, before, after) = (check_syntax(draft), notes_of(draft.stored.as_ref()), draft.notes());
-    let changed = (0..4).filter(|at| draft.stored.is_some() && input.is_for_all() && before[*at] != after[*at]);
+    let shows_notes = draft.stored.is_some() && input.is_for_all();
+    let lost_content = draft.ended_content().filter(|content| *content != input.content);
     let is_other_gray = draft.origin != Origin::Gray(&input.gray.name);
     let is_other_beta = draft.origin != Origin::Beta || draft.present_addresses() != input.beta_addresses;
     let review = context! {
         diff => diff::view(draft.replaced().as_deref().unwrap_or(draft.stored_content()), &input.content),
         reach => reach(visit, draft, rule.as_ref()).await?, seen => draft.seen(),
         is_checked => checked.is_some(), kind => &after[0],
-        notes => changed.map(|at| context! { at, old => &before[at], new => &after[at] }).collect::<Value>(),
+        notes => if shows_notes { changed_notes(&before, &after) } else { Value::UNDEFINED },
+        lost => lost_content.map(|content| diff::view(&input.content, &content)),
         mistake => checked.and_then(Result::err).map(|it| context! { line => it.line, what => it.what }),
         ends_beta => draft.ends_beta(), ends_gray => draft.ended_gray().map(|rule| rule.name.as_str()),
         replaces_beta => (!input.beta_addresses.is_empty() && is_other_beta).then(|| draft.present_addresses()),
@@ -89,6 +91,7 @@ fn page(visit: &Visit<'_>, draft: &Draft<'_>, review: Value) -> Reply {
     let page = context! {
         review, input => fields(&draft.input), is_new, config => config::heading(visit, &draft.key),
         is_conflict => is_post && (is_unknown || is_new && draft.exists()), present,
+        has_lost_origin => draft.has_lost_origin(), lacks_type => draft.lacks_type(),
         exists => draft.exists(), is_encrypted => draft.is_encrypted(),
         author => draft.stored.as_ref().and_then(|it| it.create_user.as_deref().or(it.create_ip.as_deref())),
     };
@@ -105,6 +108,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
     let draft = Draft::read(visit).await?;
     match draft.origin {
         _ if is_post => reviewed(visit, &draft).await,
+        _ if draft.has_lost_origin() => Ok(Reply::Go(format!("config?{}&failed=ended", config::query(&draft.key)))),
         Origin::Stored | Origin::Beta | Origin::Gray(_) => Ok(page(visit, &draft, Value::UNDEFINED)),
         // An old version may break today's rules. The user can mend it in the editor.
         _ => Ok(reviewed(visit, &draft).await.unwrap_or_else(|_| page(visit, &draft, Value::UNDEFINED))),
@@ -115,7 +119,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
 pub(super) fn keep_input(visit: &Visit<'_>) -> Reply {
     let key = config::key(visit, Action::Read).ok().filter(|_| visit.given("new").is_none());
     let page = context! {
-        input => fields(&Input::typed(visit, "")), is_new => key.is_none(), config => key.map(|key| config::heading(visit, &key)),
+        input => fields(&Input::sent(visit)), is_new => key.is_none(), config => key.map(|key| config::heading(visit, &key)),
     };
     Reply::Page("edit", page)
 }
@@ -130,8 +134,15 @@ pub(super) async fn publish(visit: &Visit<'_>) -> Outcome {
     if !is_known && draft.is_stored() {
         return Ok(done);
     }
-    if !is_known || visit.raw("seen") != draft.seen() {
+    if !is_known {
         return reviewed(visit, &draft).await;
+    }
+    if visit.raw("seen") != draft.seen() {
+        return Err(Failure::new(
+            409,
+            "Not published yet: you changed the input after the review. Check the new review below, and publish again.",
+            "尚未发布：您在查看差异后又修改了输入。请检查下方新的差异，然后再次发布。",
+        ));
     }
     if check_syntax(&draft).is_some_and(|checked| checked.is_err()) && visit.given("despite").is_none() {
         return Err(Failure::invalid("The content has a syntax error.", "内容存在语法错误。"));
@@ -142,7 +153,13 @@ pub(super) async fn publish(visit: &Visit<'_>) -> Outcome {
         None => configs.publish(&publication, &visit.source()).await,
     };
     match published {
-        Err(AccessError::Config(ConfigError::Refused(why))) if why == STALE_MD5 => return show(visit).await,
+        Err(AccessError::Config(ConfigError::Refused(why))) if why == STALE_MD5 => {
+            return Err(Failure::new(
+                409,
+                "Not published: somebody changed this configuration at the same moment. Check the review, and publish again.",
+                "未发布：此配置在同一时刻被他人修改。请检查差异后再次发布。",
+            ));
+        }
         published => published?,
     }
     if draft.ends_beta() {

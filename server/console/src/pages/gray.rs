@@ -1,14 +1,15 @@
-//! Releases by tags and by labels: on the page of a configuration, and in its editor.
+//! Releases by tags and by labels: on the page of a configuration, and in its editor. Stopping them, and stopping a beta.
 
 use minijinja::{Value, context};
 use tandem_auth::resource::Action;
+use tandem_config::key::ConfigKey;
 use tandem_config::labels::{self, LabelRule, Listener};
 use tandem_config::releases::{Item, Release};
 use tandem_config::store::write::Special;
 
 use super::configs::title;
 use super::question::{Subject, ask_first};
-use super::{Outcome, config, done};
+use super::{Outcome, Reply, config, done};
 use crate::diff;
 use crate::failure::Failure;
 use crate::visit::{ROWS, Visit};
@@ -22,9 +23,13 @@ pub(super) struct Typed {
 }
 
 impl Typed {
-    pub(super) fn read(visit: &Visit<'_>) -> Self {
-        let [name, expression, priority] = ["gray", "rule", "priority"].map(|name| visit.text(name).to_owned());
-        Typed { name, expression, priority }
+    /// What a form has sent that was filled with `shown`.
+    pub(super) fn read(visit: &Visit<'_>, shown: &Typed) -> Self {
+        Typed {
+            name: visit.edited_or("gray", &shown.name),
+            expression: visit.edited_or("rule", &shown.expression),
+            priority: visit.edited_or("priority", &shown.priority),
+        }
     }
 
     pub(super) fn of(rule: &LabelRule) -> Self {
@@ -59,13 +64,9 @@ impl Typed {
     }
 }
 
-pub(super) fn content(release: &Release) -> String {
-    String::from_utf8_lossy(release.content.as_deref().unwrap_or_default()).into_owned()
-}
-
 /// The first releases by tags, and all by labels, in the order in which they are tried.
 pub(super) fn cards(item: &Item, formal: &str) -> Value {
-    let diff = |release| diff::view(formal, &content(release));
+    let diff = |release: &Release| diff::view(formal, &release.text());
     let tags = item.tags.iter().take(ROWS);
     let by_labels = item.by_labels.iter().map(|(rule, release)| {
         context! { name => &rule.name, rule => &rule.expression, priority => rule.priority, diff => diff(release) }
@@ -77,21 +78,57 @@ pub(super) fn labels_of(listener: &Listener) -> Value {
     listener.labels.iter().map(|(key, value)| format!("{key}={value}")).collect()
 }
 
-pub(super) fn ended() -> Failure {
+fn ended() -> Failure {
     Failure::absent("This release has ended already.", "该发布已结束。")
 }
 
+/// The question before a release is stopped. It shows the content that the release has now, which a colleague may have replaced.
+async fn ask_before_stop(
+    visit: &Visit<'_>,
+    key: &ConfigKey,
+    [english, chinese]: [&str; 2],
+    audience: &str,
+    content: &str,
+) -> Result<Option<Reply>, Failure> {
+    let mut subject = Subject::named(format!("{} ({audience})", title(key))).in_state(content);
+    if visit.may(&key.resource(), Action::Read) {
+        let formal = visit.configs()?.detail(key).await?.map(|detail| detail.content).unwrap_or_default();
+        subject.diff = Some(diff::view(content, &formal));
+    }
+    Ok(ask_first(visit, english, chinese, &[subject]))
+}
+
+pub(super) async fn stop_beta(visit: &Visit<'_>) -> Outcome {
+    let key = config::key(visit, Action::Write)?;
+    let beta = visit.host.configs()?.store.beta(&key).await?.ok_or_else(ended)?;
+    let question = [
+        "Stop the beta release? Its clients get the ordinary content again. The history keeps the beta.",
+        "停止 Beta 发布？其客户端将恢复使用正式内容。Beta 内容保留在历史版本中。",
+    ];
+    if let Some(page) =
+        ask_before_stop(visit, &key, question, &beta.beta_ips.unwrap_or_default(), &beta.content).await?
+    {
+        return Ok(page);
+    }
+    visit.configs()?.remove_special(&key, &Special::Beta(String::new())).await?;
+    done(visit, "stopped")
+}
+
 pub(super) async fn stop(visit: &Visit<'_>) -> Outcome {
-    let (key, name, tag) = (config::key(visit, Action::Write)?, visit.text("gray"), visit.text("tag"));
-    let item = visit.host.configs()?.cache.get(&key).unwrap_or_default();
-    let audience = match tag {
-        "" => item.named(name).map(|(rule, _)| format!("{name}: {}", rule.expression)),
-        tag => item.tags.contains_key(tag).then(|| tag.to_owned()),
+    let key = config::key(visit, Action::Write)?;
+    let item = visit.host.configs()?.store.item(&key).await?;
+    let (name, tag) = (visit.text("gray"), visit.text("tag"));
+    let found = match tag {
+        "" => item.named(name).map(|(rule, release)| (format!("{name}: {}", rule.expression), release)),
+        tag => item.tags.get(tag).map(|release| (tag.to_owned(), release)),
     };
-    let subject = Subject::named(format!("{} ({})", title(&key), audience.ok_or_else(ended)?));
-    let english = "Stop this gray release? Its content is discarded.";
-    if let Some(question) = ask_first(visit, english, "停止此灰度发布？其内容将被丢弃。", &[subject]) {
-        return Ok(question);
+    let (audience, release) = found.ok_or_else(ended)?;
+    let question = [
+        "Stop this gray release? Its clients no longer get its content. The history keeps the release.",
+        "停止此灰度发布？其客户端将不再得到灰度内容。灰度内容保留在历史版本中。",
+    ];
+    if let Some(page) = ask_before_stop(visit, &key, question, &audience, &release.text()).await? {
+        return Ok(page);
     }
     match tag {
         "" => visit.configs()?.remove_by_labels(&key, name).await?,

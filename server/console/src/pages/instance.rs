@@ -49,6 +49,12 @@ pub(super) fn metadata_state(metadata: Option<&Metadata>) -> String {
     sorted.iter().map(|(key, value)| format!("{key:?}: {value:?}\n")).collect()
 }
 
+/// An instance as the subject of a question, which is asked again if the instance changes.
+fn subject(id: &ServiceId, instance: &Instance) -> Subject {
+    let state = format!("{} {}\n{}", instance.weight, instance.enabled, metadata_state(instance.metadata.as_ref()));
+    Subject::named(title(id, instance)).in_state(state)
+}
+
 /// The text of the field for metadata: the input of this action, or what is stored.
 pub(super) fn metadata_text(visit: &Visit<'_>, action: &str, stored: Option<&Metadata>) -> String {
     match stored.filter(|stored| !stored.is_empty()) {
@@ -88,12 +94,14 @@ pub(super) fn show(visit: &Visit<'_>) -> Outcome {
             weight => changes.weight().map(|weight| weight.to_string()), enabled => changes.enabled(),
             metadata => services::metadata(Some(changes.metadata())),
             registered_weight => registered.weight.to_string(), registered_enabled => registered.enabled,
+            stays_offline => changes.stays_offline(),
             registered_metadata => services::metadata(registered.metadata.as_ref()),
         }
     });
     let page = context! {
         service => heading(visit, &id), ip => it.ip.as_str(), port => it.port, cluster => it.cluster_name.as_str(),
         ephemeral => it.ephemeral, metadata => metadata_text(visit, "save", it.metadata.as_ref()), is_layered, changes,
+        outlast_s => visit.host.naming_service().overrides_outlast().as_secs(),
         present => basis::fingerprint(&metadata_state(it.metadata.as_ref())),
     };
     Ok(Reply::Page("instance", page))
@@ -108,7 +116,7 @@ pub(super) async fn save(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn hand_back(visit: &Visit<'_>) -> Outcome {
     let (id, instance) = find(visit, Action::Write)?;
-    let mut subject = Subject::named(title(&id, &instance));
+    let mut subject = subject(&id, &instance);
     let is_registered_online = || Some(visit.host.naming().get(&id)?.read().record(&instance.key())?.enabled);
     if !instance.enabled && is_registered_online() == Some(true) {
         subject.note("It goes online again.", "它将重新上线。");
@@ -131,15 +139,14 @@ pub(super) async fn remove(visit: &Visit<'_>) -> Outcome {
             "临时实例会被其客户端重新注册，请改为下线。",
         ));
     }
-    let subject = Subject::named(title(&id, &instance));
     if let Some(question) = ask_first(
         visit,
         "Remove this instance with its weight and metadata?",
         "删除此实例及其权重和元数据？",
-        &[subject],
+        &[subject(&id, &instance)],
     ) {
         return Ok(question);
     }
-    visit.host.naming_service().deregister(&id, &instance).await?;
+    visit.host.naming_service().remove_instance(&id, &instance).await?;
     Ok(Reply::Go(format!("service?{}&done=deleted", at(visit, &id))))
 }

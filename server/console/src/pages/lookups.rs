@@ -10,7 +10,7 @@ use tandem_config::labels::Labels;
 use tandem_config::store::history::Change;
 
 use super::config::{self, heading};
-use super::draft::notes_of;
+use super::draft::{changed_notes, notes_of};
 use super::{Outcome, Reply, is_found};
 use crate::diff;
 use crate::visit::Visit;
@@ -73,11 +73,9 @@ pub(super) async fn compare(visit: &Visit<'_>) -> Outcome {
             let [.., namespace] = key.parts();
             context! { config => heading(visit, key), namespace, exists }
         };
-        let (before, after) = (notes_of(own.as_ref()), notes_of(theirs.as_ref()));
-        let differing = (0..4).filter(|at| before[*at] != after[*at]);
         compared = context! {
             sides => Value::from_iter([side(&key, own.is_some()), side(&other, theirs.is_some())]),
-            notes => differing.map(|at| context! { at, old => &before[at], new => &after[at] }).collect::<Value>(),
+            notes => changed_notes(&notes_of(own.as_ref()), &notes_of(theirs.as_ref())),
             diff => own.zip(theirs).map(|(own, theirs)| diff::view(&own.content, &theirs.content)),
         };
     }

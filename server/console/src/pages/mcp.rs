@@ -3,16 +3,41 @@
 use minijinja::context;
 use serde_json::json;
 use tandem_ai::mcp::{Detail, Release, Summary};
-use tandem_auth::resource::{self, Action};
+use tandem_auth::resource::Action;
+use tandem_naming::model::ServiceId;
+use tandem_naming::model::validate::SPLITTER;
 
-use super::ai::{self, Deletion, registries, shown};
-use super::{Outcome, Reply};
+use super::ai::{self, Deletion, Entry, registries, shown};
+use super::namespaces::in_registry;
+use super::services::resource_of;
+use super::{Outcome, Reply, mcp_form};
 use crate::failure::Failure;
 use crate::visit::Visit;
 
 pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
-    let row = |it: Summary| context! { server => shown(&it.server), versions => it.version_details.len() };
-    ai::list(visit, "mcp-servers", registries(visit)?.mcp_servers(ai::listing(visit)?, row).await?)
+    let registries = registries(visit)?;
+    let brief = |it: Summary| Brief {
+        stale_id: (it.latest_published_version != it.server.version).then(|| it.server.id.clone()),
+        server: shown(&it.server),
+        versions: it.version_details.len(),
+    };
+    let mut page = registries.mcp_servers(ai::listing(visit)?, brief).await?;
+    for row in &mut page.page_items {
+        if let Some(id) = &row.stale_id
+            && let Ok(latest) = registries.mcp_server(id, "", "").await
+        {
+            row.server = shown(&latest.server);
+        }
+    }
+    ai::list(visit, "mcp-servers", page.map(|Brief { server, versions, .. }| context! { server, versions }))
+}
+
+/// A row of the list.
+struct Brief {
+    server: minijinja::Value,
+    versions: usize,
+    /// The id of the server, if its summary describes a version that was deleted. Stored data may have such summaries.
+    stale_id: Option<String>,
 }
 
 /// A version of the server in the URL. Names that `/v3` has stored may be outside the alphabet of requests, so that has the id.
@@ -26,6 +51,15 @@ pub(super) fn versions(detail: &Detail) -> Vec<&str> {
 
 pub(super) fn latest(detail: &Detail) -> Option<&str> {
     detail.all_versions.iter().find(|it| it.is_latest == Some(true)).map(|it| it.version.as_str())
+}
+
+/// The service with the endpoints of a version.
+pub(super) fn service_id(visit: &Visit<'_>, detail: &Detail) -> Option<ServiceId> {
+    let service = detail.server.service_ref()?;
+    Some(ServiceId::new(
+        in_registry(visit.namespace()),
+        [&service.group_name, SPLITTER, &service.service_name].concat(),
+    ))
 }
 
 /// The command lines in the configuration of a local server. It has one, or one for each entry of `mcpServers`.
@@ -58,11 +92,12 @@ pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
     for tool in server.pointer_mut("/toolSpec/tools").and_then(|tools| tools.as_array_mut()).into_iter().flatten() {
         tool["parameters"] = parameters(&tool["inputSchema"]);
     }
-    let service = detail.server.remote_server_config.as_ref().and_then(|remote| remote.service_ref.as_ref());
-    let service = service.map(|it| resource::of_service(visit.namespace(), &it.group_name, &it.service_name));
+    let naming = visit.host.naming();
+    let has_page = |id: &ServiceId| naming.get(id).is_some() || !naming.absent_offline(id).is_empty();
+    let service = service_id(visit, &detail).filter(has_page);
     let page = context! {
         commands => shown(&commands(&server["localServerConfig"])), server => shown(&server), latest => latest(&detail),
-        sees_service => service.is_some_and(|service| visit.may(&service, Action::Read)),
+        sees_service => service.is_some_and(|id| visit.may(&resource_of(&id), Action::Read)),
         is_local => detail.server.is_local(), may_write => ai::may_write(visit, &detail.server.name),
     };
     Ok(Reply::Page("mcp-server", page))
@@ -70,7 +105,9 @@ pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn make_latest(visit: &Visit<'_>) -> Outcome {
     let version = ai::named_version(visit)?;
-    let release = Release { server: read(visit, version).await?.server, ..Release::default() };
+    let mut release = Release { server: read(visit, version).await?.server, ..Release::default() };
+    // The version may have a former name of the server, which publishing it would bring back.
+    release.server.name.clear();
     registries(visit)?.update_mcp_server(release, true, &visit.source()).await?;
     ai::saved(visit, "mcp-server", visit.text("entry"), version)
 }
@@ -89,7 +126,10 @@ pub(super) async fn switch_tool(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
     let detail = read(visit, ai::named_version(visit)?).await?;
-    let deletion = Deletion::of(visit, &detail.server.name, &versions(&detail), latest(&detail))?;
+    let (versions, latest) = (versions(&detail), latest(&detail));
+    let successor = versions.iter().copied().rfind(|version| Some(*version) != latest);
+    let state = mcp_form::fields_of(visit, Some(&detail)).state();
+    let deletion = Deletion::of(visit, Entry { name: &detail.server.name, versions, latest, successor, state })?;
     if let Some(question) = deletion.question(visit) {
         return Ok(question);
     }

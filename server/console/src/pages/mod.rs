@@ -2,14 +2,18 @@
 //! permission that the API asks for the same data.
 //!
 //! # Layout
-//! - `configs`: the list; `selection`: its ticked rows; `config`: one of them, its history and listeners
+//! - `configs`: the list; `selection`: its ticked rows; `config`: one of them and its listeners; `history`: its former
+//!   versions
 //! - `editor` and its `draft`; `transfer`: import, export, clone; `rules`: what all of them may write
 //! - `lookups`: deleted configurations, those of one listener, and comparisons
 //! - `gray`: the part of these pages for releases by tags and labels
-//! - `services`: services, instances and subscribers; `settings`: those of a service; `instance`: metadata and removal
-//! - `mcp`, `agents`: the two registries; `mcp_form`, `agent_form`: their editors; `ai`: what they share
+//! - `services`: services and their subscribers; `settings`: those of a service; `instances`: its instances; `instance`: the
+//!   metadata and removal of one
+//! - `mcp`, `agents`: the two registries; `mcp_form`, `agent_form`: their editors; `ai`, `ai_form`: what they share;
+//!   `mcp_endpoint`: the fields for the endpoints of a server
 //! - `library`: prompts, skills and agent specifications
-//! - `namespaces`; `access`: users, roles and permissions; `session`: login and passwords
+//! - `namespaces`; `access`: users, roles and permissions; `permission_pattern`: what a permission can match;
+//!   `session`: login and passwords
 //! - `cluster`: members, replication, clients and backups
 //! - `question`: the page before a destructive action
 
@@ -17,18 +21,23 @@ mod access;
 mod agent_form;
 mod agents;
 mod ai;
+mod ai_form;
 mod cluster;
 mod config;
 mod configs;
 mod draft;
 mod editor;
 mod gray;
+mod history;
 mod instance;
+mod instances;
 mod library;
 mod lookups;
 mod mcp;
+mod mcp_endpoint;
 mod mcp_form;
 pub(crate) mod namespaces;
+mod permission_pattern;
 mod question;
 mod rules;
 mod selection;
@@ -120,14 +129,14 @@ pub(crate) async fn show(visit: &Visit<'_>) -> Outcome {
         "config" => config::show(visit).await,
         "edit" if visit.request.is_post => Ok(editor::show(visit).await.unwrap_or_else(|_| editor::keep_input(visit))),
         "edit" => editor::show(visit).await,
-        "history" => config::history(visit).await,
+        "history" => history::show(visit).await,
         "listeners" => config::listeners(visit).await,
         "compare" => lookups::compare(visit).await,
         "deleted" => lookups::deleted(visit).await,
         "listening" => lookups::listening(visit).await,
         "import" | "clone" => transfer::form(visit),
         "services" => services::list(visit),
-        "service" => services::instances(visit),
+        "service" => instances::list(visit),
         "settings" => settings::show(visit),
         "instance" => instance::show(visit),
         "subscribers" => services::subscribers(visit).await,
@@ -156,14 +165,14 @@ pub(crate) async fn act(visit: &Visit<'_>) -> Outcome {
         ("configs", "delete") => configs::delete(visit).await,
         ("configs", "export") => transfer::export(visit).await,
         ("config", "delete") => config::delete(visit).await,
-        ("config", "stop-beta") => config::stop_beta(visit).await,
+        ("config", "stop-beta") => gray::stop_beta(visit).await,
         ("config", "stop-gray") => gray::stop(visit).await,
         ("edit", "review") => editor::show(visit).await,
         ("edit", "publish") => editor::publish(visit).await,
         ("import", "import") => transfer::import(visit).await,
         ("clone", "choose") => Ok(Reply::Go(visit.view())),
         ("clone", "clone") => transfer::clone(visit).await,
-        ("service", action) => services::change(visit, action).await,
+        ("service", action) => instances::change(visit, action).await,
         ("settings", "create") => settings::create(visit).await,
         ("settings", "save") => settings::save(visit).await,
         ("settings", "check") => settings::save_check(visit).await,

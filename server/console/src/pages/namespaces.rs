@@ -61,6 +61,7 @@ pub(super) async fn visible(visit: &Visit<'_>) -> Result<Vec<Namespace>, Failure
         }
     }
     let mut named: BTreeSet<_> = visit.host.naming().namespaces().into_iter().collect();
+    named.extend(visit.host.naming().services_with_offline().into_iter().map(|id| id.namespace.clone()));
     let tenants = visit.host.configs().map(|configs| configs.cache.tenants()).unwrap_or_default();
     named.extend(tenants.into_iter().filter(|id| !id.is_empty()).map(Into::into));
     for known in &all {
@@ -84,8 +85,7 @@ pub(crate) async fn choices(visit: &Visit<'_>) -> Value {
 }
 
 fn services_in(visit: &Visit<'_>, id: &str) -> usize {
-    let services = visit.host.naming().namespace(in_registry(id)).unwrap_or_default();
-    services.iter().filter(|service| visit.may(&super::services::resource_of(service.id()), Action::Read)).count()
+    super::services::readable_in(visit, id).len()
 }
 
 pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
@@ -117,7 +117,8 @@ pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
     let (database, id) = (visit.host.database()?, visit.text("id"));
     if action == "delete" {
         let english = "Delete this namespace? Its configurations and services stay, and clients still get them.";
-        let subject = Subject::named(created(visit, id).await?.label());
+        let known = created(visit, id).await?;
+        let subject = Subject::named(known.label()).in_state(&*known.description);
         if let Some(question) =
             ask_first(visit, english, "删除此命名空间？其中的配置和服务会保留，客户端仍可访问。", &[subject])
         {
@@ -136,8 +137,11 @@ pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
         }
         "rename" => {
             let known = created(visit, id).await?;
-            basis::check(visit, &state(&known.name, &known.description), &state(name, description))?;
-            namespaces::rename(database, id, name, Some(description)).await?;
+            let name = visit.edited_or("name", &known.name);
+            let description = visit.edited("description", &known.description);
+            let wanted = state(&name, description.as_deref().unwrap_or(&known.description));
+            basis::check(visit, &state(&known.name, &known.description), &wanted)?;
+            namespaces::rename(database, id, &name, description.as_deref()).await?;
         }
         _ => return Err(Failure::unknown_action()),
     }

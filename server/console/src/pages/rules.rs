@@ -69,7 +69,8 @@ pub(super) fn check(visit: &Visit<'_>, key: &ConfigKey, formal: &Formal) -> Resu
 
 /// Checks the addresses of a beta. Clients are compared with them as texts, so anything but an IP address reaches nobody.
 pub(super) fn check_addresses(addresses: &str) -> Result<(), Failure> {
-    if let Some(wrong) = addresses.split(',').find(|it| !it.is_empty() && it.parse::<IpAddr>().is_err()) {
+    if let Some(wrong) = addresses.split(',').map(str::trim).find(|it| !it.is_empty() && it.parse::<IpAddr>().is_err())
+    {
         let english = "A beta takes IP addresses without ports, with commas between them.";
         return Err(Failure::invalid(english, "Beta 只接受不带端口的 IP 地址，多个地址用逗号分隔。").about(wrong));
     }

@@ -1,11 +1,11 @@
-//! The ticked configurations of a list. A URL names each by a short hash, so that it holds a whole page of long names.
+//! The ticked configurations of a list. A URL names each by a short hash, so that it holds hundreds of long names.
 
 use tandem_auth::resource::Action;
 use tandem_config::key::ConfigKey;
 
 use crate::basis::fingerprint;
 use crate::failure::Failure;
-use crate::visit::Visit;
+use crate::visit::{PICKS_MAX, Visit};
 
 const TOKEN_CHARS: usize = 16;
 
@@ -15,8 +15,8 @@ pub(super) fn token(key: &ConfigKey) -> String {
     token
 }
 
-/// The ticked configurations, if all of them exist and the user has this permission for them.
-pub(super) fn picked(visit: &Visit<'_>, action: Action) -> Result<Vec<ConfigKey>, Failure> {
+/// The ticked configurations that exist in the chosen namespace, as far as the user may read them.
+pub(super) fn existing(visit: &Visit<'_>) -> Result<Vec<ConfigKey>, Failure> {
     let (namespace, picks) = (visit.need_namespace()?, visit.picks());
     if picks.is_empty() {
         return Ok(Vec::new());
@@ -24,7 +24,20 @@ pub(super) fn picked(visit: &Visit<'_>, action: Action) -> Result<Vec<ConfigKey>
     let mut keys = visit.host.configs()?.cache.keys();
     keys.retain(|key| picks.contains(token(key).as_str()));
     keys.retain(|key| key.parts()[2] == namespace && visit.may(&key.resource(), Action::Read));
-    if keys.len() != picks.len() {
+    Ok(keys)
+}
+
+/// The ticked configurations, if all of them exist and the user has this permission for them.
+pub(super) fn picked(visit: &Visit<'_>, action: Action) -> Result<Vec<ConfigKey>, Failure> {
+    let count = visit.picks().len();
+    if count > PICKS_MAX {
+        return Err(Failure::invalid(
+            format!("Select at most {PICKS_MAX} configurations at a time."),
+            format!("一次最多选择 {PICKS_MAX} 个配置。"),
+        ));
+    }
+    let mut keys = existing(visit)?;
+    if keys.len() != count {
         return Err(Failure::absent(
             "A selected configuration is gone, or you may not see it. Select again.",
             "所选配置已不存在，或您无权查看。请重新选择。",

@@ -3,11 +3,12 @@
 use minijinja::context;
 use tandem_auth::passwords::TOO_MANY_GUESSES;
 use tandem_auth::{Credentials, DEFAULT_USER, Denied, User};
+use tandem_common::telemetry::alarm::Alarm;
 
 use super::{Outcome, Reply, done};
 use crate::failure::Failure;
 use crate::visit::Visit;
-use crate::{basis, cookies, once};
+use crate::{alarms, basis, cookies, once};
 
 /// BCrypt ignores the rest of a longer password.
 const PASSWORD_BYTES_MAX: usize = 72;
@@ -21,7 +22,9 @@ async fn logged_in(visit: &Visit<'_>) -> Result<Vec<User>, Failure> {
     let (Ok(auth), mut users) = (visit.host.auth(), Vec::new()) else { return Ok(Vec::new()) };
     for token in cookies::values(visit.request, cookies::SESSION) {
         match auth.identify(credentials(visit, Some(token), None)).await {
-            Err(failed @ Denied::Failed(_)) if visit.request.needs_login => return Err(failed.into()),
+            Err(failed @ Denied::Failed(_)) if visit.request.needs_login => {
+                return Err(cannot_check_logins(visit, failed.into()));
+            }
             user => users.extend(user.ok().filter(User::exists)),
         }
     }
@@ -65,6 +68,7 @@ pub(crate) async fn identify(visit: &mut Visit<'_>) -> Result<Option<(String, i6
                 "密码错误次数过多，请稍后再试。",
             ));
         }
+        Err(failed @ Denied::Failed(_)) => return Err(cannot_check_logins(visit, failed.into())),
         user => user?,
     };
     let token = auth.session(&user);
@@ -86,6 +90,27 @@ pub(crate) async fn after_own_password(visit: &Visit<'_>) -> Option<(String, i64
         return None;
     }
     Some(auth.session(&auth.identify(credentials(visit, None, Some((&user.name, password)))).await.ok()?))
+}
+
+fn cannot_check_logins(visit: &Visit<'_>, cause: Failure) -> Failure {
+    if visit.host.alarms().iter().any(|(alarm, _)| *alarm == Alarm::NoQuorum) {
+        return cause.reworded(
+            "This node cannot check logins, because the cluster has no quorum. Start the members that are down.",
+            "集群未达到法定人数，此节点无法校验登录。请启动已停止的成员。",
+        );
+    }
+    cause.reworded(
+        "This node cannot check logins now. It is still starting, or waits for a quorum, its database or the LDAP directory.",
+        "此节点暂时无法校验登录：它仍在启动，或正在等待集群达到法定人数、数据库或 LDAP 目录响应。",
+    )
+}
+
+/// The page of a node that has not read its users. An operator's address also gets the banners about members and alarms, which
+/// the status page shows it without a login as well.
+pub(crate) fn unavailable(visit: &Visit<'_>, cause: Failure) -> (Reply, Option<Failure>) {
+    let banners = visit.request.is_operator.then(|| alarms::banners(visit));
+    let page = Reply::Page("unavailable", context! { banners, fields => visit.to_repeat(&[]) });
+    (page, Some(cannot_check_logins(visit, cause)))
 }
 
 /// The login form. It offers to set the first password while there is none.

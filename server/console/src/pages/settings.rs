@@ -3,7 +3,7 @@
 use minijinja::{Value, context};
 use tandem_auth::resource::{Action, Kind};
 use tandem_naming::health_check::unusable_header;
-use tandem_naming::model::{Cluster, HealthChecker, Metadata, Selector, validate};
+use tandem_naming::model::{Cluster, HealthChecker, Metadata, Selector, ServiceState, validate};
 use tandem_naming::write::services::Settings;
 use tandem_naming_service::services::{Rules, SettingsEdit};
 
@@ -77,6 +77,13 @@ fn check_state(cluster: &Cluster) -> String {
     checker + &port
 }
 
+/// All that the deletion of a service takes with it.
+fn whole_state(state: &ServiceState) -> String {
+    let checks: String =
+        state.clusters.iter().map(|(name, cluster)| format!("{name}: {}", check_state(cluster))).collect();
+    settings_state(state.protect_threshold, &state.metadata) + &checks
+}
+
 fn typed_settings(visit: &Visit<'_>) -> Result<Settings, Failure> {
     let threshold = visit.text("threshold").parse().ok().filter(|share| (0.0..=1.0).contains(share));
     let invalid =
@@ -121,7 +128,14 @@ pub(super) async fn save(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
     let id = service(visit, Action::Write)?;
-    let subject = Subject::named(format!("{} / {}", id.namespace, id.name));
+    if !visit.host.naming().absent_offline(&id).is_empty() {
+        return Err(Failure::invalid(
+            "This service lists offline instances that are not registered. Take them online first.",
+            "此服务仍有未注册的已下线实例，请先将它们上线。",
+        ));
+    }
+    let service = visit.host.naming().get(&id).ok_or_else(Failure::unregistered)?;
+    let subject = Subject::named(format!("{} / {}", id.namespace, id.name)).in_state(whole_state(&service.read()));
     let english = "Delete this service with its threshold, metadata and health checks?";
     if let Some(question) = ask_first(visit, english, "删除此服务及其保护阈值、元数据和健康检查？", &[subject])
     {
@@ -160,27 +174,48 @@ pub(super) async fn save_check(visit: &Visit<'_>) -> Outcome {
     done(visit, "saved")
 }
 
-/// The check in the form. What the form does not show stays as in `known`.
+/// The check in the form. What the form does not show, and what the user has not edited, stays as in `known`.
 fn typed_checker(visit: &Visit<'_>, known: &HealthChecker) -> Result<HealthChecker, Failure> {
-    let text =
-        |name| visit.field(name, ["A setting of a check", "健康检查的设置"], 0, CHECK_CHARS_MAX).map(str::to_owned);
-    let given = |text: String| Some(text).filter(|text| !text.is_empty());
-    Ok(match (visit.raw("kind"), known) {
-        ("TCP", _) => HealthChecker::Tcp,
-        ("NONE", _) => HealthChecker::None,
-        ("HTTP", known) => {
-            let code = if let HealthChecker::Http { expected_response_code: code, .. } = known { *code } else { 200 };
-            let headers = text("headers")?;
-            if let Some(wrong) = unusable_header(&headers) {
+    let edited = |name, shown: &str| {
+        let checked =
+            |text| visit.field(name, ["A setting of a check", "健康检查的设置"], 0, CHECK_CHARS_MAX).map(|_| text);
+        visit.edited(name, shown).map(checked).transpose()
+    };
+    let optional = |name, stored: Option<String>| -> Result<_, Failure> {
+        Ok(match edited(name, stored.as_deref().unwrap_or_default())? {
+            Some(text) if text.is_empty() => None,
+            Some(text) => Some(text),
+            None => stored,
+        })
+    };
+    Ok(match visit.raw("kind") {
+        "TCP" => HealthChecker::Tcp,
+        "NONE" => HealthChecker::None,
+        "HTTP" => {
+            let (path, headers, expected_response_code) = match known.clone() {
+                HealthChecker::Http { path, headers, expected_response_code } => {
+                    (path, headers, expected_response_code)
+                }
+                _ => (String::new(), String::new(), 200),
+            };
+            let new_headers = edited("headers", &headers)?;
+            if let Some(wrong) = new_headers.as_deref().and_then(unusable_header) {
                 let english = "A header is NAME:VALUE, with | between several.";
                 return Err(Failure::invalid(english, "请求头的格式为 名称:值，多个用 | 分隔。").about(wrong));
             }
-            HealthChecker::Http { path: text("path")?, headers, expected_response_code: code }
+            let path = edited("path", &path)?.unwrap_or(path);
+            HealthChecker::Http { path, headers: new_headers.unwrap_or(headers), expected_response_code }
         }
-        ("MYSQL", known) => {
-            let kept = if let HealthChecker::Mysql { pwd, .. } = known { pwd.clone() } else { None };
-            let pwd = given(text("password").map(|_| visit.raw("password").to_owned())?).or(kept);
-            HealthChecker::Mysql { user: given(text("user")?), pwd, cmd: given(text("query")?) }
+        "MYSQL" => {
+            let (user, mut pwd, cmd) = match known.clone() {
+                HealthChecker::Mysql { user, pwd, cmd } => (user, pwd, cmd),
+                _ => (None, None, None),
+            };
+            // The field of the password starts empty, and blanks are part of a password.
+            if edited("password", "")?.is_some() {
+                pwd = Some(visit.raw("password").to_owned());
+            }
+            HealthChecker::Mysql { user: optional("user", user)?, pwd, cmd: optional("query", cmd)? }
         }
         _ => return Err(Failure::invalid("There is no such kind of check.", "没有此类健康检查。")),
     })

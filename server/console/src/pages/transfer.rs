@@ -11,7 +11,7 @@ use tandem_config::store::search::{Exported, Search};
 use tandem_config::store::write::Formal;
 use tandem_config::transfer::{Outcome as Transferred, Policy};
 
-use super::configs::title;
+use super::configs::{state, title};
 use super::question::{Subject, ask_first};
 use super::selection::{picked, token};
 use super::{IMPORT, Outcome, Reply, namespaces, rules};
@@ -32,8 +32,11 @@ pub(super) fn form(visit: &Visit<'_>) -> Outcome {
     Ok(Reply::Page("transfer", page(visit, Value::UNDEFINED)?))
 }
 
-/// The form with the result, which is in the form of the API. Its lists of names are cut to a page.
-fn report(visit: &Visit<'_>, mut data: serde_json::Value) -> Outcome {
+/// The form with the result, which is in the form of the API. Its lists of names are cut to a page. `unlisted` is the number of
+/// configurations that were not written and are in none of those lists.
+fn report(visit: &Visit<'_>, mut data: serde_json::Value, unlisted: usize) -> Outcome {
+    let listed: usize = ["failData", "skipData"].iter().map(|name| data[name].as_array().map_or(0, Vec::len)).sum();
+    data["unwrittenCount"] = (listed + unlisted).into();
     let lists = data.as_object_mut().into_iter().flatten().filter_map(|(_, value)| value.as_array_mut());
     lists.for_each(|list| list.truncate(ROWS));
     Ok(Reply::Report("transfer", page(visit, Value::from(Serde(data)))?))
@@ -44,6 +47,13 @@ async fn ids(visit: &Visit<'_>) -> Result<Vec<i64>, Failure> {
     let (keys, mut ids) = (picked(visit, Action::Read)?, Vec::new());
     if keys.is_empty() {
         visit.need_some(Kind::Config, visit.namespace(), Action::Read)?;
+        let search = Search { tenant: visit.namespace(), ..Search::default() };
+        if visit.configs()?.summaries(search, 1, 1).await?.total_count == 0 {
+            return Err(Failure::absent(
+                "This namespace has no configuration with a content for all clients. Betas and gray releases are not copied.",
+                "此命名空间没有正式发布的配置。Beta 和灰度发布不会被复制。",
+            ));
+        }
     }
     for key in &keys {
         let id = visit.host.configs()?.store.detail(key).await?.and_then(|detail| detail.id.parse::<i64>().ok());
@@ -64,7 +74,7 @@ pub(super) async fn import(visit: &Visit<'_>) -> Outcome {
     let check = |key: &ConfigKey, formal: &Formal| {
         rules::check(visit, key, formal).map_err(|failure| failure.sentence(visit.is_chinese).to_owned())
     };
-    report(visit, visit.host.import(visit.checked_user(), &check).await?)
+    report(visit, visit.host.import(visit.checked_user(), &check).await?, 0)
 }
 
 /// Where a clone writes.
@@ -75,13 +85,9 @@ struct Target<'a> {
 }
 
 impl Target<'_> {
-    /// The copy of a configuration. It names every attribute, so that it keeps none of a configuration that it overwrites.
-    fn copy(&self, Exported { key, mut formal, .. }: Exported) -> (ConfigKey, Formal) {
+    /// The copy of a configuration.
+    fn copy(&self, Exported { key, formal, .. }: Exported) -> (ConfigKey, Formal) {
         let [data_id, own_group, _] = key.parts();
-        let Formal { config_tags, desc, usage, effect, schema, .. } = &mut formal;
-        for note in [config_tags, desc, usage, effect, schema] {
-            note.get_or_insert_default();
-        }
         (ConfigKey::new(&data_id, if self.group.is_empty() { &own_group } else { self.group }, self.namespace), formal)
     }
 
@@ -112,7 +118,10 @@ pub(super) async fn clone(visit: &Visit<'_>) -> Outcome {
     let (namespace, configs) = (resource::namespace(visit.text("to")), visit.configs()?);
     visit.need_some(Kind::Config, namespace, Action::Write)?;
     let (ids, group) = (ids(visit).await?, visit.field("to_group", ["The group", "分组"], 0, 128)?);
-    let policy = Policy::named(visit.text("policy")).ok_or_else(Failure::unknown_action)?;
+    let policy = match Policy::named(visit.text("policy")).ok_or_else(Failure::unknown_action)? {
+        Policy::Overwrite => Policy::Replace,
+        other => other,
+    };
     if namespace == visit.namespace() && group.is_empty() {
         return Err(Failure::invalid(
             "Choose another namespace or group as the target.",
@@ -125,20 +134,23 @@ pub(super) async fn clone(visit: &Visit<'_>) -> Outcome {
     let parts = configs.export_parts(&ids, Search { tenant: visit.namespace(), ..Search::default() }).await?;
     let target = Target { namespace, group };
     let existing = target.check(visit, &parts).await?;
-    if policy == Policy::Overwrite && !existing.is_empty() {
+    if policy == Policy::Replace && !existing.is_empty() {
         let english = format!(
             "Overwrite these configurations in {label}? They lose their content, type, description, application and tags. \
              Their betas and gray releases stay."
         );
         let chinese =
             format!("覆盖 {label} 中的这些配置？其内容、格式、描述、应用和标签将被替换，Beta 和灰度发布保持不变。");
-        let subjects: Vec<_> = existing.iter().map(|key| Subject::named(title(key))).collect();
+        let cache = &visit.host.configs()?.cache;
+        let subject = |key| Subject::named(title(key)).in_state(state(&cache.get(key).unwrap_or_default()));
+        let subjects: Vec<_> = existing.iter().map(subject).collect();
         if let Some(question) = ask_first(visit, &english, &chinese, &subjects) {
             return Ok(question);
         }
     }
     let mut all = Transferred::default();
-    for part in &parts {
+    let mut remaining = parts.iter();
+    for part in remaining.by_ref() {
         let copies = configs.export(part).await?.into_iter().map(|original| target.copy(original)).collect();
         let Transferred { written, skipped, failed, left } = configs.transfer(copies, policy, &visit.source()).await?;
         all.written += written;
@@ -149,5 +161,5 @@ pub(super) async fn clone(visit: &Visit<'_>) -> Outcome {
             break;
         }
     }
-    report(visit, serde_json::to_value(all).unwrap_or_default())
+    report(visit, serde_json::to_value(all).unwrap_or_default(), remaining.map(Vec::len).sum())
 }

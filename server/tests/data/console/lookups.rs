@@ -1,5 +1,7 @@
 //! Finding things: filters and orders, deleted configurations, listeners, comparisons, MCP servers and agents.
 
+use serde_json::json;
+
 use super::tab::Tab;
 use crate::ai::{entry, release, serve};
 use crate::clients::{Api, PASSWORD, Sdk, closed_node};
@@ -69,7 +71,9 @@ fn servers_and_agents_show_versions_tools_and_endpoints() {
     let admin = Api::admin(&node);
     let sdk = Sdk::connect(&admin, "shop");
     for version in ["1", "2"] {
-        release(&sdk, "", &entry("weather", version, &format!("Forecasts {version}")));
+        let mut entry = entry("weather", version, &format!("Forecasts {version}"));
+        entry["versionDetail"]["is_latest"] = false.into();
+        release(&sdk, "", &entry);
     }
     tab.log_in("nacos", PASSWORD.split_once('=').unwrap().1).follow("", "AI").follow("weather", "weather");
     tab.shows("#tools", "Forecasts 1").shows("#tools .pair", "city").shows("#endpoints", "No healthy instance");
@@ -78,4 +82,27 @@ fn servers_and_agents_show_versions_tools_and_endpoints() {
     tab.follow("", "AI").follow("", "Agents").follow("weather", "weather");
     assert_eq!(tab.shows("#skills", "Forecasts 1").text("#endpoints tbody th"), "http://10.0.0.1:80");
     tab.follow("", "2").shows("#endpoints .warn", "http://agent.test").lacks("#endpoints table").had_no_errors();
+}
+
+/// The Python SDK reads a changed content at once, and reports its MD5 minutes later.
+#[test]
+fn a_listener_that_has_read_the_new_content_is_up_to_date() {
+    let node = closed_node(&[PASSWORD]);
+    let Some(mut tab) = Tab::of_admin(&node) else { return };
+    let api = Api::admin(&node);
+    api.publish("", "app", "for all");
+    let mut sdk = Sdk::with_labels(&api, "shop", json!({"app_zone": "a"}));
+    sdk.listen("public", "app", "for all");
+    let changes: [&dyn Fn(); 3] =
+        [&|| api.publish("", "app", "next"), &|| api.publish_gray("app", "gray", "canary", "zone=a"), &|| {
+            api.publish_beta("app", "beta", "10.9.8.7")
+        }];
+    for change in changes {
+        change();
+        sdk.told("ConfigChangeNotifyRequest");
+        tab.go("listeners?group=DEFAULT_GROUP&dataId=app").shows("td .tag", "stale");
+        sdk.ask("ConfigQueryRequest", json!({"tenant": "public", "group": "DEFAULT_GROUP", "dataId": "app"}));
+        tab.comes_to_show("td .tag", "up to date").go("listening?q=10.9.8.7").shows("td .tag", "up to date");
+    }
+    tab.had_no_errors();
 }

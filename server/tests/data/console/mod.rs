@@ -7,7 +7,9 @@ mod forms;
 mod languages;
 mod live;
 mod lookups;
+mod offline;
 mod pages;
+mod refusals;
 mod registries;
 mod releases;
 mod requests;
@@ -15,6 +17,8 @@ mod services;
 mod sessions;
 mod tab;
 mod transfers;
+mod unedited;
+mod versions;
 
 /// The flag for the alphabets and limits of Nacos 2.3.
 const AS_2_3: &str = "-Dtandem.compat=2.3";

@@ -4,13 +4,12 @@ use std::path::Path;
 
 use serde_json::json;
 
-use super::tab::{DESKTOP, Tab};
+use super::tab::{DESKTOP, PHONE, Tab};
 use crate::ai::{entry, release, serve};
 use crate::clients::{Api, Sdk, closed_node, encoded};
 use crate::library;
 use crate::node::{KEY, Node, start_cluster};
 
-const PHONE: (u32, u32) = (375, 740);
 /// Leaves an attribute, a text area and a title, and fits the 50 characters of a user's name.
 const MARKUP: &str = "\"'></textarea></title><u><script>x=1</script>";
 

@@ -56,7 +56,7 @@ fn a_server_is_created_edited_published_switched_and_deleted() {
     assert_eq!([has_link(&api), has_link(&api.add_user("user", &[":*:ai/Weather"]))], [true, false]);
 
     tab.act("delete-version").shows("li", "latest version").confirm().shows("#done", "Deleted");
-    assert_eq!(tab.text(".tabs a"), "1.0");
+    assert_eq!(tab.text(".tabs a"), "1.0 latest");
     tab.go("mcp-servers?q=weath").follow("Weather", "Weather").act("delete-entry").confirm().shows("#total", "0");
     tab.press("#new").choose("protocol", "stdio").fill(&[("name", "Weather"), ("number", "3")]);
     tab.fill(&[("command", r#"{"command": "npx", "args": ["-y", "weather"]}"#)]).act("store");

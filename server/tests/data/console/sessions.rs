@@ -87,10 +87,11 @@ fn every_kind_of_permission_can_be_granted_and_a_useless_one_is_refused() {
     let bob = admin.add_user("bob", &[]);
     admin.add_user("bobby", &["dev:*:*"]);
     assert_eq!(tab.go("users").press("[href$='of=bob']").text("tbody th"), "bob");
-    tab.follow("bob", "Permissions")
-        .fill(&[("within", "config/*")])
-        .act("add-permission")
-        .shows("#error", "match nothing");
+    tab.follow("bob", "Permissions");
+    for useless in ["config/*", "G:c-prod", "G:configs/*"] {
+        tab.fill(&[("within", useless)]).act("add-permission").shows("#error", "match nothing");
+    }
+    tab.keep_picture("useless-permission");
     tab.fill(&[("within", "nacos/admin")])
         .act("add-permission")
         .choose("kind", "naming/switches")
@@ -106,4 +107,34 @@ fn every_kind_of_permission_can_be_granted_and_a_useless_one_is_refused() {
         of_bob.go(&format!("{page}?ns=dev1")).shows("#error", "no permission to change");
     }
     tab.go("users").follow("bobby", "Delete").shows("li", "its permissions are deleted too (1)").had_no_errors();
+}
+
+#[test]
+fn a_member_that_restarts_without_a_quorum_says_why_it_has_no_console() {
+    let mut nodes: [Node; 3] = std::array::from_fn(|_| Node { flags: closing(&[PASSWORD]), ..Node::new() });
+    start_cluster(&mut nodes);
+    Api::admin(&nodes[0]);
+    let Some(mut tab) = Tab::of_admin(&nodes[0]) else { return };
+    nodes.iter_mut().for_each(Node::kill);
+    nodes[0].start().until("it names the reason", |node| node.get("/console/cluster").1.contains("has no quorum"));
+    tab.go("cluster").shows("#error", "cannot check logins").lacks("#login").keep_picture("unavailable");
+    tab.press("#lang").shows("#error", "未达到法定人数").keep_picture("unavailable-zh").press("#lang");
+    tab.press("#status").shows("body", &format!("127.0.0.1:{}", nodes[2].port));
+
+    tab.go("cluster");
+    nodes[1].start();
+    nodes[0].until_ready();
+    tab.follow("", "Try again").shows("h1", "Cluster").shows("#user", "nacos");
+}
+
+#[test]
+fn a_live_page_says_that_its_permission_was_revoked() {
+    let node = closed_node(&[PASSWORD]);
+    let admin = Api::admin(&node);
+    admin.add_user("bob", &[":*:*"]);
+    admin.register("", "web", "10.0.0.1", json!({}));
+    let Some(mut tab) = Tab::open(&node) else { return };
+    tab.log_in("bob", "hunter2").go("service?service=DEFAULT_GROUP@@web").shows("tbody", "10.0.0.1");
+    admin.done("DELETE /v1/auth/permissions", &[("role", "bob"), ("resource", ":*:*"), ("action", "rw")]);
+    tab.comes_to_show("#error", "no permission").lacks("#stale:not([hidden])").had_no_errors();
 }

@@ -10,6 +10,7 @@ use tempfile::TempDir;
 use crate::node::Node;
 
 pub(super) const DESKTOP: (u32, u32) = (1200, 760);
+pub(super) const PHONE: (u32, u32) = (375, 740);
 
 pub(super) struct Tab {
     pub(super) browser: Browser,
@@ -138,7 +139,8 @@ impl Tab {
 
     /// Types at the start of the content.
     pub(super) fn prepend(&mut self, text: &str) -> &mut Self {
-        self.browser.eval("{ const it = document.querySelector('textarea'); it.focus(); it.setSelectionRange(0, 0); }");
+        self.browser
+            .eval("{ const it = document.querySelector('[name=content]'); it.focus(); it.setSelectionRange(0, 0); }");
         self.browser.call("Input.insertText", json!({"text": text}));
         self
     }
@@ -222,6 +224,17 @@ impl Tab {
         let input =
             self.browser.call("Runtime.evaluate", json!({"expression": "document.querySelector('[type=file]')"}));
         self.browser.call("DOM.setFileInputFiles", json!({"files": [file], "objectId": input["result"]["objectId"]}));
+        self
+    }
+
+    /// With `TANDEM_SCREENSHOTS=DIR`, keeps pictures of a state that no URL leads to.
+    pub(super) fn keep_picture(&mut self, name: &str) -> &mut Self {
+        let Some(folder) = std::env::var_os("TANDEM_SCREENSHOTS").map(PathBuf::from) else { return self };
+        std::fs::create_dir_all(&folder).unwrap();
+        for (device, size) in [("phone", PHONE), ("desktop", DESKTOP)] {
+            self.browser.resize(size);
+            std::fs::write(folder.join(format!("{device}-{name}.png")), self.browser.picture()).unwrap();
+        }
         self
     }
 
