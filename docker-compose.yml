@@ -1,18 +1,19 @@
-# Two official nodes of Nacos 2.3.2 and one Tandem node in one cluster, with authentication and MySQL:
+# A mixed cluster of two Nacos 2.3.2 nodes and one Tandem node, with authentication and MariaDB:
 #
 #   docker compose up --detach
-#   docker compose exec node1 cat /secrets/password    # the password of the user nacos
+#   docker compose exec node1 cat /secrets/password    # prints the password of the user nacos
 #
-# The first start compiles the Tandem image; TANDEM_IMAGE names a prebuilt one instead. NACOS_VERSION=3.1.0 chooses that
-# version; each has volumes of its own. compat/docker/README.md has the other variables and clusters. The nodes are always at
-# ports 8848, 8849 and 8850 of this machine. Needs Compose 2.26 or later.
+# The nodes listen on ports 8848, 8849 and 8850 of this machine. The first start compiles the Tandem image; set TANDEM_IMAGE to use
+# a prebuilt image instead. Set NACOS_VERSION=3.1.0 for that version, which gets its own volumes.
+#
+# deploy/compose has other clusters, and compat/docker/README.md lists all variables. This file needs Compose 2.26 or later.
 
 x-image: &image
   image: ${NACOS_IMAGE:-nacos/nacos-server:v${NACOS_VERSION:-2.3.2}}
 
 x-official: &official
   <<: *image
-  extends: {file: compat/docker/nodes.yml, service: official-mysql}
+  extends: {file: deploy/compose/shared-services.yml, service: official-mysql}
   environment:
     NACOS_AUTH_ENABLE: "true"
   # Nacos 2.x has the first route, and 3.x the second.
@@ -31,11 +32,11 @@ x-official: &official
 services:
   schema:
     <<: *image
-    extends: {file: compat/docker/nodes.yml, service: schema}
+    extends: {file: deploy/compose/shared-services.yml, service: schema}
     volumes: ["schema:/schema", "secrets:/secrets"]
 
   mysql:
-    extends: {file: compat/docker/nodes.yml, service: mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: mysql}
     volumes: ["schema:/docker-entrypoint-initdb.d:ro", "mysql:/var/lib/mysql", "secrets:/secrets:ro"]
     depends_on:
       schema: {condition: service_completed_successfully}
@@ -57,7 +58,7 @@ services:
     volumes: ["node2:/home/nacos/data", "secrets:/secrets:ro"]
 
   node3:
-    extends: {file: compat/docker/nodes.yml, service: tandem-mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: tandem-mysql}
     hostname: node3
     environment:
       NACOS_AUTH_ENABLE: "true"

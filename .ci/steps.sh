@@ -127,8 +127,13 @@ lint_scripts() {
 lint_compose() {
   local file said compose=(docker-compose)
   if docker compose version >/dev/null 2>&1; then compose=(docker compose); fi
-  for file in docker-compose.yml docker-compose.{embedded,nacos,nacos1,nacos2,tandem}.yml; do
-    if ! said=$("${compose[@]}" --file "$file" --file docker-compose.metrics.yml config --quiet 2>&1) || [[ -n $said ]]; then
+  compose+=(--project-directory .)
+  if NACOS_VERSION=3.1.0 "${compose[@]}" config | grep -q 'platform:'; then
+    echo "docker-compose.yml forces a platform for Nacos 3.1.0, which has native images" >&2
+    return 1
+  fi
+  for file in docker-compose.yml deploy/compose/{mixed,nacos,tandem}-*.yml; do
+    if ! said=$("${compose[@]}" --file "$file" --file deploy/compose/add-monitoring.yml config --quiet 2>&1) || [[ -n $said ]]; then
       echo "$file is not valid, or causes a warning: $said" >&2
       return 1
     fi

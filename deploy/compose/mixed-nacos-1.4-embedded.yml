@@ -1,26 +1,28 @@
-# Two official nodes with their embedded storage, and one Tandem node; no database. In place of docker-compose.yml:
+# A mixed cluster of two Nacos 1.4.1 nodes and one Tandem node, with embedded storage and without authentication.
+# Start it from the root of the checkout:
 #
-#   docker compose -f docker-compose.embedded.yml up --detach
+#   docker compose --project-directory . -f deploy/compose/mixed-nacos-1.4-embedded.yml up --detach
 #
-# The first start compiles the Tandem image; TANDEM_IMAGE names a prebuilt one instead.
+# --project-directory is required: the paths in this file and the names of the volumes depend on it.
+# The first start compiles the Tandem image. Set TANDEM_IMAGE to use a prebuilt image instead.
 
 services:
   node1:
-    extends: {file: compat/docker/nodes.yml, service: official}
+    extends: {file: deploy/compose/shared-services.yml, service: official}
     hostname: node1
     ports: ["${PUBLISH:-127.0.0.1}:${NODE1_PORT:-8848}:8848"]
     volumes: ["node1-nacos:/home/nacos/data"]
     environment: {EMBEDDED_STORAGE: embedded}
 
   node2:
-    extends: {file: compat/docker/nodes.yml, service: official}
+    extends: {file: deploy/compose/shared-services.yml, service: official}
     hostname: node2
     ports: ["${PUBLISH:-127.0.0.1}:${NODE2_PORT:-8849}:8848"]
     volumes: ["node2-nacos:/home/nacos/data"]
     environment: {EMBEDDED_STORAGE: embedded}
 
   node3:
-    extends: {file: compat/docker/nodes.yml, service: tandem}
+    extends: {file: deploy/compose/shared-services.yml, service: tandem}
     hostname: node3
     # All nodes start at once, so this one cannot ask the others.
     environment: {TANDEM_COMPAT: "1.4"}

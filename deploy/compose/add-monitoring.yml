@@ -1,8 +1,8 @@
-# Adds Prometheus and Grafana with a ready dashboard to any of the clusters, and opens the nodes' metrics to them:
+# Adds Prometheus and Grafana with a dashboard to any of the clusters, and enables the metrics of the nodes:
 #
-#   docker compose -f docker-compose.yml -f docker-compose.metrics.yml up --detach
+#   docker compose -f docker-compose.yml -f deploy/compose/add-monitoring.yml up --detach
 #
-# Grafana: http://127.0.0.1:3000, no password.
+# Grafana is then at http://127.0.0.1:3000, and needs no password.
 
 services:
   node1: &open

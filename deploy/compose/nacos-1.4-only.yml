@@ -1,20 +1,23 @@
-# Three official nodes on MySQL, to compare with. In place of docker-compose.yml:
+# A cluster of three Nacos 1.4.1 nodes with MariaDB, for comparisons. It has no Tandem node.
+# Start it from the root of the checkout:
 #
-#   docker compose -f docker-compose.nacos.yml up --detach
+#   docker compose --project-directory . -f deploy/compose/nacos-1.4-only.yml up --detach
+#
+# --project-directory is required: the paths in this file and the names of the volumes depend on it.
 
 services:
   schema:
-    extends: {file: compat/docker/nodes.yml, service: schema}
+    extends: {file: deploy/compose/shared-services.yml, service: schema}
     volumes: ["schema:/schema", "secrets:/secrets"]
 
   mysql:
-    extends: {file: compat/docker/nodes.yml, service: mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: mysql}
     volumes: ["schema:/docker-entrypoint-initdb.d:ro", "mysql:/var/lib/mysql", "secrets:/secrets:ro"]
     depends_on:
       schema: {condition: service_completed_successfully}
 
   node1:
-    extends: {file: compat/docker/nodes.yml, service: official-mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: official-mysql}
     hostname: node1
     ports: ["${PUBLISH:-127.0.0.1}:${NODE1_PORT:-8848}:8848"]
     volumes: ["node1-nacos:/home/nacos/data", "secrets:/secrets:ro"]
@@ -22,7 +25,7 @@ services:
       mysql: {condition: service_healthy}
 
   node2:
-    extends: {file: compat/docker/nodes.yml, service: official-mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: official-mysql}
     hostname: node2
     ports: ["${PUBLISH:-127.0.0.1}:${NODE2_PORT:-8849}:8848"]
     volumes: ["node2-nacos:/home/nacos/data", "secrets:/secrets:ro"]
@@ -30,7 +33,7 @@ services:
       mysql: {condition: service_healthy}
 
   node3:
-    extends: {file: compat/docker/nodes.yml, service: official-mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: official-mysql}
     hostname: node3
     ports: ["${PUBLISH:-127.0.0.1}:${NODE3_PORT:-8850}:8848"]
     volumes: ["node3-nacos:/home/nacos/data", "secrets:/secrets:ro"]

@@ -1,21 +1,24 @@
-# Two official nodes of Nacos 1.4.1 and one Tandem node in one cluster, with their configurations in MySQL, and without
-# authentication. In place of docker-compose.yml:
+# A mixed cluster of two Nacos 1.4.1 nodes and one Tandem node, with MariaDB and without authentication.
+# Start it from the root of the checkout:
 #
-#   docker compose -f docker-compose.nacos1.yml up --detach
+#   docker compose --project-directory . -f deploy/compose/mixed-nacos-1.4-mysql.yml up --detach
+#
+# --project-directory is required: the paths in this file and the names of the volumes depend on it.
+# The first start compiles the Tandem image. Set TANDEM_IMAGE to use a prebuilt image instead.
 
 services:
   schema:
-    extends: {file: compat/docker/nodes.yml, service: schema}
+    extends: {file: deploy/compose/shared-services.yml, service: schema}
     volumes: ["schema:/schema", "secrets:/secrets"]
 
   mysql:
-    extends: {file: compat/docker/nodes.yml, service: mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: mysql}
     volumes: ["schema:/docker-entrypoint-initdb.d:ro", "mysql:/var/lib/mysql", "secrets:/secrets:ro"]
     depends_on:
       schema: {condition: service_completed_successfully}
 
   node1:
-    extends: {file: compat/docker/nodes.yml, service: official-mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: official-mysql}
     hostname: node1
     ports: ["${PUBLISH:-127.0.0.1}:${NODE1_PORT:-8848}:8848"]
     volumes: ["node1-nacos:/home/nacos/data", "secrets:/secrets:ro"]
@@ -23,7 +26,7 @@ services:
       mysql: {condition: service_healthy}
 
   node2:
-    extends: {file: compat/docker/nodes.yml, service: official-mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: official-mysql}
     hostname: node2
     ports: ["${PUBLISH:-127.0.0.1}:${NODE2_PORT:-8849}:8848"]
     volumes: ["node2-nacos:/home/nacos/data", "secrets:/secrets:ro"]
@@ -31,7 +34,7 @@ services:
       mysql: {condition: service_healthy}
 
   node3:
-    extends: {file: compat/docker/nodes.yml, service: tandem-mysql}
+    extends: {file: deploy/compose/shared-services.yml, service: tandem-mysql}
     hostname: node3
     # All nodes start at once, so this one cannot ask the others.
     environment: {TANDEM_COMPAT: "1.4"}

@@ -1,13 +1,17 @@
-# What the services of the docker-compose files at the root of the checkout have in common. Nothing starts from here.
+# The definitions that the Compose files extend. This file starts nothing by itself.
 
 services:
-  # Where the images come from. `${VARIABLE:+-named}` selects the second service of a pair when the variable is set.
+  # Compose has no conditions. `${VARIABLE:+-suffix}` therefore selects another of these services when the variable is set.
   official-image:
     image: nacos/nacos-server:1.4.1
-    # This tag exists for amd64 only. Other machines emulate it.
+    # This image and the default one of docker-compose.yml exist for amd64 only, so other machines must emulate them.
     platform: linux/amd64
-  official-image-named:
+  # An image or a version that the user has chosen runs on the native platform.
+  official-image-versioned:
+    image: nacos/nacos-server:1.4.1
+  official-image-named: &named
     image: ${NACOS_IMAGE:-}
+  official-image-named-versioned: *named
 
   tandem-image:
     image: tandem-server
@@ -21,7 +25,7 @@ services:
     image: ${TANDEM_IMAGE:-}
 
   official:
-    extends: {service: "official-image${NACOS_IMAGE:+-named}"}
+    extends: {service: "official-image${NACOS_IMAGE:+-named}${NACOS_VERSION:+-versioned}"}
     # Some engines allow a billion open files by default. Java 8 and MySQL 5.7 allocate memory for each of them.
     ulimits: &ulimits
       nofile: {soft: "${OPEN_FILES:-16384}", hard: "${OPEN_FILES:-16384}"}
@@ -98,7 +102,7 @@ services:
 
   # Takes the tables out of the official image, and makes all secrets at the first start.
   schema:
-    extends: {service: "official-image${NACOS_IMAGE:+-named}"}
+    extends: {service: "official-image${NACOS_IMAGE:+-named}${NACOS_VERSION:+-versioned}"}
     ulimits: *ulimits
     user: root
     working_dir: /tmp

@@ -1,15 +1,17 @@
-# Three Tandem nodes. In place of docker-compose.yml:
+# A cluster of three Tandem nodes, with embedded storage and without authentication.
+# Start it from the root of the checkout:
 #
-#   docker compose -f docker-compose.tandem.yml up --detach
+#   docker compose --project-directory . -f deploy/compose/tandem-only.yml up --detach
 #
-# The first start compiles the Tandem image; TANDEM_IMAGE names a prebuilt one instead.
+# --project-directory is required: the paths in this file and the names of the volumes depend on it.
+# The first start compiles the Tandem image. Set TANDEM_IMAGE to use a prebuilt image instead.
 
 x-compat: &compat
   TANDEM_COMPAT: ${COMPAT:-2.3}
 
 services:
   node1:
-    extends: {file: compat/docker/nodes.yml, service: tandem-peer}
+    extends: {file: deploy/compose/shared-services.yml, service: tandem-peer}
     hostname: node1
     environment: *compat
     ports:
@@ -20,7 +22,7 @@ services:
     volumes: ["node1-tandem:/home/nacos/data", "node1-tandem-conf:/home/nacos/conf"]
 
   node2:
-    extends: {file: compat/docker/nodes.yml, service: tandem-peer}
+    extends: {file: deploy/compose/shared-services.yml, service: tandem-peer}
     hostname: node2
     environment: *compat
     ports:
@@ -29,7 +31,7 @@ services:
     volumes: ["node2-tandem:/home/nacos/data", "node2-tandem-conf:/home/nacos/conf"]
 
   node3:
-    extends: {file: compat/docker/nodes.yml, service: tandem}
+    extends: {file: deploy/compose/shared-services.yml, service: tandem}
     hostname: node3
     environment: *compat
     ports:
