@@ -142,5 +142,5 @@ pub(crate) fn missing(program: &str) -> Option<PathBuf> {
 /// A certificate or key for tests.
 pub fn key_file(name: &str) -> String {
     let folder = if name.ends_with(".p12") { "server/tests/data/keys" } else { "compat/cases/grpc/tls" };
-    format!("{}/../{folder}/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!("{}/../../{folder}/{name}", env!("CARGO_MANIFEST_DIR"))
 }

@@ -11,7 +11,7 @@ use tandem_server::cli::CommandLine;
 
 /// Moves to the root of the workspace, where the documented commands run.
 fn enter_workspace() {
-    std::env::set_current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("..")).unwrap();
+    std::env::set_current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
 }
 
 /// The words of a shell command, with a value for `$U` and a real file for a scenario of the reader's own.

@@ -11,7 +11,7 @@ use crate::process::{Process, ports};
 use crate::wait::until;
 
 const PROGRAM: &str = "/usr/sbin/slapd";
-const USERS: &str = include_str!("../../compat/cases/ldap/users.ldif");
+const USERS: &str = include_str!("../../../compat/cases/ldap/users.ldif");
 
 /// A slapd on free ports, killed when dropped. Its certificate is [`key_file`]'s, for `localhost`.
 pub struct Slapd {
@@ -29,7 +29,7 @@ impl Slapd {
         }
         let mut slapd = Slapd { process: None, ports: ports(), folder: tempfile::tempdir().unwrap() };
         let folder = slapd.folder.path();
-        fs::write(folder.join("slapd.conf"), include_str!("../../compat/cases/ldap/slapd.conf")).unwrap();
+        fs::write(folder.join("slapd.conf"), include_str!("../../../compat/cases/ldap/slapd.conf")).unwrap();
         for name in ["certificate.pem", "key.pem"] {
             fs::copy(key_file(name), folder.join(name)).unwrap();
         }

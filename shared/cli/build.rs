@@ -18,9 +18,9 @@ fn main() {
 
 fn of_checkout() -> Option<String> {
     // In a linked worktree, `.git` is a file that names the folder, and the branches are in the main checkout.
-    let own = match read_to_string("../.git") {
-        Ok(link) => Path::new("..").join(link.strip_prefix("gitdir:")?.trim()),
-        Err(_) => "../.git".into(),
+    let own = match read_to_string("../../.git") {
+        Ok(link) => Path::new("../..").join(link.strip_prefix("gitdir:")?.trim()),
+        Err(_) => "../../.git".into(),
     };
     let common = own.join(read_to_string(own.join("commondir")).unwrap_or_default().trim());
     let head = watched(&own.join("HEAD"))?;
