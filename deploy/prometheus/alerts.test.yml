@@ -22,7 +22,7 @@ tests:
         eval_time: 7m
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
-            exp_annotations: {summary: "a takes no clients"}
+            exp_annotations: {summary: "a is not ready for clients"}
   - interval: 1m
     input_series:
       - {series: 'tandem_members{instance="a",state="UP"}', values: 3x3 2x9}
@@ -53,7 +53,7 @@ tests:
         eval_time: 9m
         exp_alerts:
           - exp_labels: {instance: a, name: cut_off, severity: warning}
-            exp_annotations: {summary: "a is cut off from the Raft leader"}
+            exp_annotations: {summary: "a cannot reach the Raft leader"}
   - interval: 1m
     input_series:
       - {series: 'tandem_alarm{instance="a",name="storage"}', values: 0 1 0 1x9}
@@ -93,7 +93,7 @@ tests:
         eval_time: 35m
         exp_alerts:
           - exp_labels: {instance: a, name: other_version, severity: warning}
-            exp_annotations: {summary: "a responds as another version of Nacos than a member"}
+            exp_annotations: {summary: "a emulates another Nacos version than a member"}
   - interval: 1m
     input_series:
       - {series: 'tandem_alarm{instance="a",name="old_release"}', values: 0 1x9}
@@ -113,7 +113,7 @@ tests:
         eval_time: 8m
         exp_alerts:
           - exp_labels: {instance: a, name: other_settings, severity: critical}
-            exp_annotations: {summary: "a differs from a member in a way that opens or splits the cluster"}
+            exp_annotations: {summary: "a differs from a member in its authentication or database settings"}
   - interval: 1m
     input_series:
       - {series: 'tandem_alarm{instance="a",name="disk_low"}', values: 0 1 0 1x9}
@@ -185,7 +185,7 @@ tests:
         eval_time: 9m
         exp_alerts:
           - exp_labels: {instance: a, name: isolated, severity: critical}
-            exp_annotations: {summary: "a lacks the clients of most members"}
+            exp_annotations: {summary: "a does not receive the clients of most members"}
   - interval: 1m
     input_series:
       - {series: 'tandem_alarm{instance="a",name="unreadable"}', values: 0 1 0 1x9}
@@ -226,4 +226,4 @@ tests:
         eval_time: 9m
         exp_alerts:
           - exp_labels: {instance: a, subject: CN=member, severity: warning}
-            exp_annotations: {summary: "The certificate CN=member of a ends within 30 days"}
+            exp_annotations: {summary: "The certificate CN=member of a expires within 30 days"}

@@ -12,7 +12,7 @@ groups:
         expr: tandem_ready == 0
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} takes no clients"}
+        annotations: {summary: "{{ $labels.instance }} is not ready for clients"}
       - alert: TandemMemberDown
         expr: tandem_members{state!="UP"} > 0
         for: 2m
@@ -27,16 +27,16 @@ groups:
         expr: tandem_alarm{name="cut_off"} == 1
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} is cut off from the Raft leader"}
+        annotations: {summary: "{{ $labels.instance }} cannot reach the Raft leader"}
       - alert: TandemIsolated
         expr: tandem_alarm{name="isolated"} == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} lacks the clients of most members"}
+        annotations: {summary: "{{ $labels.instance }} does not receive the clients of most members"}
       - alert: TandemCertificateExpires
         expr: tandem_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}
-        annotations: {summary: "The certificate {{ $labels.subject }} of {{ $labels.instance }} ends within 30 days"}
+        annotations: {summary: "The certificate {{ $labels.subject }} of {{ $labels.instance }} expires within 30 days"}
       - alert: TandemUnreadableRecord
         expr: tandem_alarm{name="unreadable"} == 1
         for: 1m
@@ -71,12 +71,12 @@ groups:
         expr: tandem_alarm{name="other_version"} == 1
         for: 30m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} responds as another version of Nacos than a member"}
+        annotations: {summary: "{{ $labels.instance }} emulates another Nacos version than a member"}
       - alert: TandemOtherSettings
         expr: tandem_alarm{name="other_settings"} == 1
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} differs from a member in a way that opens or splits the cluster"}
+        annotations: {summary: "{{ $labels.instance }} differs from a member in its authentication or database settings"}
       - alert: TandemOldRelease
         expr: tandem_alarm{name="old_release"} == 1
         for: 5m

@@ -53,11 +53,11 @@ fn ask(endpoint: &Endpoint) -> anyhow::Result<()> {
         .write_all(format!("GET {path}{PATH} HTTP/1.1\r\n{headers}\r\n\r\n").as_bytes())
         .with_context(|| format!("{address} does not accept a request"))?;
     let mut line = String::new();
-    BufReader::new(&stream).read_line(&mut line).with_context(|| format!("{address} does not answer"))?;
+    BufReader::new(&stream).read_line(&mut line).with_context(|| format!("{address} does not respond"))?;
     match line.split_whitespace().nth(1) {
         Some("200") => Ok(()),
-        Some(status) => bail!("{address}{path}{PATH} answers {status}"),
-        None => bail!("{address} does not answer in HTTP"),
+        Some(status) => bail!("{address}{path}{PATH} responded with {status}"),
+        None => bail!("{address} does not respond with HTTP"),
     }
 }
 
@@ -100,7 +100,7 @@ mod tests {
             "{request}"
         );
         assert!(asked("HTTP/1.1 503 \r\n\r\n").0.unwrap_err().ends_with("answers 503"));
-        assert!(asked("").0.unwrap_err().contains("does not answer"));
+        assert!(asked("").0.unwrap_err().contains("does not respond"));
     }
 
     #[test]

@@ -41,8 +41,9 @@ impl Istio {
         let rules = Rules { prefix: TLS, protocols: &[], ciphers: &[], client_issuers, needs_certificate: true };
         let (chain, key) = identity.read()?;
         let config = rules.config()?.with_single_cert(chain, key);
-        let mut config =
-            config.map_err(|error| identity.certificates.unusable(format!("its key does not fit: {error}")))?;
+        let mut config = config.map_err(|error| {
+            identity.certificates.unusable(format!("the private key does not match the certificate: {error}"))
+        })?;
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Istio { settings, tls: Some(Arc::new(config)) })
     }
@@ -57,7 +58,7 @@ impl Istio {
         let home = &node.settings.home;
         let has_run_before = Folder::of_home(home).exists() || survey::folder(home).exists();
         Box::pin(async move {
-            tracing::info!("Istio gets the services at {}", self.describe(&node.settings, node.needs_login()));
+            tracing::info!("services are served to Istio at {}", self.describe(&node.settings, node.needs_login()));
             let admits = self.admission(Arc::clone(&node));
             // Istio deletes what a response lacks, and clients need a moment to return to a node that has restarted alone.
             let complete_at = OnceLock::new();
@@ -83,7 +84,8 @@ impl Istio {
             let is_open = !Self::is_for_trusted_only(&port, &node.settings, node.needs_login());
             let is_admitted = is_open || node.settings.members.trusted.contains(address);
             if !is_admitted && warning.is_due() {
-                tracing::warn!(%address, "refused at the port for Istio: add istiod to tandem.peer.trusted, or set {TLS}ca");
+                tracing::warn!(%address, "a connection to the port for Istio was refused: add istiod to \
+                    tandem.peer.trusted, or set {TLS}ca");
             }
             is_admitted
         })

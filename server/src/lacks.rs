@@ -21,7 +21,7 @@ impl Lacks {
         let [request, client] = [request, client_version].map(|text| printable(truncated(text, TEXT_BYTES_MAX)));
         let mut logged = self.0.lock();
         if logged.len() < WARNINGS_MAX && logged.insert([request.to_string(), client.to_string()]) {
-            warn!(%request, %client, "a client asks for something that this node does not offer");
+            warn!(%request, %client, "a client requested a feature that this node does not support");
         }
     }
 }

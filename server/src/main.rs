@@ -141,7 +141,8 @@ fn raise_open_files(connections: usize) {
     let limit = getrlimit(Resource::Nofile);
     if let Some(files) = limit.maximum.filter(|files| *files < FEW_FILES) {
         tracing::warn!(
-            "this process may have only {files} open files, so it takes at most {connections} connections: raise `ulimit -n`"
+            "this process may have only {files} open files, so it accepts at most {connections} connections: raise \
+             `ulimit -n`"
         );
     }
     if limit.current != limit.maximum {
@@ -158,7 +159,7 @@ async fn run(settings: Settings, watch: Watch, position: Position) -> anyhow::Re
     let listener = listen(settings.listen, settings.port, "server.port")?;
     let grpc_port = settings.grpc_port();
     let grpc_listener = grpc_port.map(|port| {
-        let origin = "server.port + 1000, for clients from 2.0 on; tandem.grpc=false does without";
+        let origin = "server.port + 1000, for gRPC clients; tandem.grpc=false disables this port";
         listen(settings.listen, port, origin)
     });
     let grpc_listener = grpc_listener.transpose()?;
@@ -226,7 +227,7 @@ async fn run(settings: Settings, watch: Watch, position: Position) -> anyhow::Re
         };
     closing_grpc.cancel();
     if let Some(serving) = serving_grpc {
-        serving.await.context("serving clients from 2.0 on ended early")?;
+        serving.await.context("the gRPC server stopped unexpectedly")?;
     }
     closing_http.cancel();
     let served = serving.await;
@@ -237,7 +238,7 @@ async fn run(settings: Settings, watch: Watch, position: Position) -> anyhow::Re
     tracing::info!("stopped");
     served.context("serving ended early")?.context("serving stopped")?;
     if node.wants_restart() && tokio::time::timeout(RESTART_PAUSE, signalled).await.is_err() {
-        tracing::error!(error = %execute_again(Vec::new()), "this node cannot start again by itself");
+        tracing::error!(error = %execute_again(Vec::new()), "this node cannot restart itself");
     }
     // The log contains the reason.
     Ok(if node.tasks.has_failed() { ExitCode::from(EXIT_FAILED) } else { ExitCode::SUCCESS })
@@ -247,7 +248,7 @@ fn say_where(settings: &Settings) {
     let host = settings.listen.filter(|address| !address.is_unspecified());
     let place = host.map_or_else(|| settings.address(), |host| SocketAddr::new(host, settings.port).to_string());
     let scheme = if settings.https.is_some() { "https" } else { "http" };
-    let reach = if host.is_some_and(|host| host.is_loopback()) { "(for this machine alone)" } else { "" };
+    let reach = if host.is_some_and(|host| host.is_loopback()) { "(reachable only from this machine)" } else { "" };
     let page = if settings.has_console { "console" } else { "status page" };
     tracing::info!("the {page} is at {scheme}://{place}{}/ {reach}", settings.context_path);
 }

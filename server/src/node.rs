@@ -326,7 +326,9 @@ impl Node {
     pub(crate) fn ai_state(&self) -> Result<&AiState, &'static str> {
         match (self.settings.has_ai_registries, self.serves_configs()) {
             (false, _) => Err("the registries of MCP servers and agents are off: see nacos.extension.ai.enabled"),
-            (_, false) => Err("MCP servers and agents are kept as configurations, and this node serves none"),
+            (_, false) => {
+                Err("MCP servers and agents are stored as configurations, but this node serves no configurations")
+            }
             _ => Ok(&self.ai_state),
         }
     }
@@ -347,7 +349,7 @@ impl Node {
         // The users are read when the log has been applied.
         match self.auth.get().is_some() && !self.has_stale_configs() {
             true => self.database(),
-            false => Err(DatabaseError::Failed("this node does not have the present data yet".to_owned())),
+            false => Err(DatabaseError::Failed("this node does not have the current data yet".to_owned())),
         }
     }
 
@@ -356,7 +358,7 @@ impl Node {
     /// # Errors
     /// While the node starts.
     pub fn auth(&self) -> Result<&Arc<Auth>, DatabaseError> {
-        self.auth.get().ok_or_else(|| DatabaseError::Failed("the users are not read yet".to_owned()))
+        self.auth.get().ok_or_else(|| DatabaseError::Failed("the users have not been read yet".to_owned()))
     }
 
     /// The version of Nacos that this node stands in for.
@@ -413,7 +415,9 @@ impl Node {
         match (self.members.secret(), discovery::secret(access.identity.as_ref())) {
             (Some(secret), Some(value)) => secret.set(value),
             (Some(_), None) => {
-                tracing::error!("the identity is too short for a secret; the members keep the former one")
+                tracing::error!(
+                    "the new identity is too short to be a secret; the members keep using the previous identity"
+                )
             }
             (None, _) => {}
         }

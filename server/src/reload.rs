@@ -76,7 +76,7 @@ impl Watch {
                     access = self.next_access(&sources, access, &node.settings.allowances);
                     node.reconfigure(&access).await;
                     if let Err(error) = remember(&sources, &access) {
-                        error!("the home does not remember whether callers must log in: {error:#}");
+                        error!("cannot record in the home directory whether authentication is enabled: {error:#}");
                     }
                 }
                 Err(error) => error!("the changed settings are not applied, and would prevent the next start: {error}"),
@@ -102,7 +102,7 @@ impl Watch {
             Ok(next) => (next, true),
             Err(error) => {
                 error!(
-                    "the changed settings can only switch authentication on, and would prevent the next start: {error}"
+                    "the changed settings can only enable authentication, and would prevent the next start: {error}"
                 );
                 present.auth.open_side = None;
                 (present, false)
@@ -112,12 +112,13 @@ impl Watch {
         for ((is_on, was_on), said) in switches.into_iter().zip(were_on).zip(sources.switches()) {
             if was_on && said.is_none() && is_valid && !*is_on {
                 warn!(
-                    "authentication stays on until the next start: its key is gone, and only `false` switches it off"
+                    "authentication stays enabled until the next start: its key was removed, and only `false` \
+                     disables it"
                 );
             }
             *is_on |= said.unwrap_or(was_on);
         }
-        info!(authentication = next.auth.scope(), "the settings were read again");
+        info!(authentication = next.auth.scope(), "the settings were reloaded");
         next
     }
 }

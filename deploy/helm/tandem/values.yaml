@@ -47,7 +47,7 @@ service:
 # How long a pod still serves after SIGTERM, until no proxy sends it new connections.
 shutdownDelaySeconds: 5
 
-# The version of Nacos that the cluster responds as, such as "2.3" (docs/use-the-apis.md). Empty means the one
+# The version of Nacos whose API the cluster emulates, such as "2.3" (docs/use-the-apis.md). Empty means the one
 # that it has, and 2.3 for a new release.
 # From "3.0" on, the service also has the port 8080 of the console.
 compat: ""

@@ -123,7 +123,9 @@ impl<'a> Change<'a> {
         self.edits.clear();
         self.attempts += 1;
         if self.attempts >= ATTEMPTS {
-            return Err(CONFLICT.because("others change this entry all the time"));
+            return Err(CONFLICT.because(
+                "the entry was not changed, because other writers kept changing it at the same time: try again",
+            ));
         }
         tokio::time::sleep(Duration::from_millis(rand::random_range(0..PAUSE_MAX_MS))).await;
         Ok(())

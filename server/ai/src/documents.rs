@@ -34,7 +34,7 @@ pub(crate) trait Document: Serialize + DeserializeOwned {
 
 /// Reads a content.
 pub(crate) fn parsed<T: Document>(key: &ConfigKey, content: &[u8]) -> Result<T> {
-    let unreadable = |error| format!("the configuration {:?} is no entry of a registry: {error}", key.as_str());
+    let unreadable = |error| format!("the configuration {:?} is not a valid registry entry: {error}", key.as_str());
     T::from_json(content).map_err(|error| UNREADABLE.because(unreadable(error)))
 }
 

@@ -170,7 +170,10 @@ impl Registries<'_> {
             let Some((content, _)) = self.content(key).await? else { continue };
             bytes += content.len();
             if bytes > PAGE_BYTES_MAX {
-                return Err(INVALID.because(format!("a page has at most {} MiB: ask for less", PAGE_BYTES_MAX >> 20)));
+                return Err(INVALID.because(format!(
+                    "a page may have at most {} MiB: use a smaller page size",
+                    PAGE_BYTES_MAX >> 20
+                )));
             }
             // One damaged summary must not hide the others.
             page_items.extend(documents::parsed(key, &content).ok().map(&row));

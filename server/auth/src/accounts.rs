@@ -109,7 +109,8 @@ impl Account {
         if let Some(permission) = meant.filter(|_| NEEDS_EXPRESSIONS.is_due()) {
             let (resource, line) = (&permission.resource, Allowance::RegexPermissions.line(&[]));
             warn!(
-                "refused: the permission {resource:?} of the user {user:?} is a regular expression, and only stars count; add {line}"
+                "refused: the permission {resource:?} of the user {user:?} is a regular expression, but only the \
+                 wildcard * is supported; to allow regular expressions, add {line}"
             );
         }
     }

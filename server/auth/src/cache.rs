@@ -196,7 +196,7 @@ impl Accounts {
         if let Err(error) = self.read(&mut reading.outdated).await
             && self.warning.is_due()
         {
-            warn!(%error, "users and permissions cannot be read: those of the last time count");
+            warn!(%error, "users and permissions cannot be read, so this node keeps using the last ones that it read");
         }
         reading.begun = begun;
     }

@@ -121,13 +121,13 @@ pub async fn examine(settings: &LdapSettings, url: &Url) -> Result<(), String> {
         let (mut connection, LdapSettings { base, attribute, .. }) = (Connection::open(settings, url).await?, settings);
         if connection.users(&format!("({attribute}=*)")).await?.is_empty() {
             return Err(format!(
-                "the account sees no entry with the attribute {attribute} below {base:?}: check {PREFIX}filter.prefix \
-                 (sAMAccountName for Active Directory) and the rights of {PREFIX}userDn"
+                "the search account finds no entry with the attribute {attribute} below {base:?}: check \
+                 {PREFIX}filter.prefix (sAMAccountName for Active Directory) and the permissions of {PREFIX}userDn"
             ));
         }
         for (_, group) in &settings.groups {
             if !connection.is_found(group, "(objectClass=*)").await? {
-                return Err(format!("the account sees no group {group:?}: check {OWN_PREFIX}roles"));
+                return Err(format!("the search account cannot find the group {group:?}: check {OWN_PREFIX}roles"));
             }
         }
         Ok(())
@@ -169,7 +169,10 @@ impl<'a> Connection<'a> {
         let connected = LdapConnAsync::from_url_with_settings(options(settings, url), url).await;
         let (driver, mut ldap) = connected.map_err(|error| match error.to_string() {
             why if why.contains("certificate") => {
-                format!("{why}: name its issuer in {OWN_PREFIX}ca, and its host in the URL")
+                format!(
+                    "{why}: set {OWN_PREFIX}ca to the certificate's issuer, and use the certificate's host name in \
+                     the URL"
+                )
             }
             why => format!("no connection: {why}"),
         })?;
@@ -178,7 +181,10 @@ impl<'a> Connection<'a> {
             match ldap.simple_bind(name, password).await.map_err(|error| format!("no bind: {error}"))? {
                 bound if bound.rc == 0 => {}
                 bound if bound.rc == INVALID_CREDENTIALS => {
-                    return Err(format!("{name:?} is rejected: check {PREFIX}userDn and {PREFIX}password ({bound})"));
+                    return Err(format!(
+                        "the directory rejected the account {name:?}: check {PREFIX}userDn and {PREFIX}password \
+                         ({bound})"
+                    ));
                 }
                 bound => return Err(format!("{name:?} cannot bind: {bound}")),
             }
@@ -193,11 +199,13 @@ impl<'a> Connection<'a> {
             ldap.search(base, Scope::Subtree, filter, [&self.settings.attribute]).await.map_err(failed_search)?;
         match found.1.rc {
             0 | SIZE_LIMIT_EXCEEDED => Ok(found.0.into_iter().filter_map(Entry::read).collect()),
-            NO_SUCH_OBJECT => {
-                Err(format!("the account sees no entry {base:?}: check {PREFIX}basedc and {PREFIX}userDn"))
+            NO_SUCH_OBJECT => Err(format!(
+                "the search account cannot find the entry {base:?}: check {PREFIX}basedc and {PREFIX}userDn"
+            )),
+            REFERRAL => {
+                Err(format!("{base:?} is stored on another server, {:?}: set {PREFIX}url to that server", found.1.refs))
             }
-            REFERRAL => Err(format!("{base:?} is at another server, {:?}: name that in {PREFIX}url", found.1.refs)),
-            _ => Err(format!("the search below {base:?} fails: {}", found.1)),
+            _ => Err(format!("the search below {base:?} failed: {}", found.1)),
         }
     }
 
@@ -206,7 +214,7 @@ impl<'a> Connection<'a> {
         let found = self.ldap.search(name, Scope::Base, filter, NO_ATTRIBUTES).await.map_err(failed_search)?;
         match found.1.rc {
             0 | NO_SUCH_OBJECT => Ok(!found.0.is_empty()),
-            _ => Err(format!("the search of {name:?} fails: {}", found.1)),
+            _ => Err(format!("the search for {name:?} failed: {}", found.1)),
         }
     }
 

@@ -104,14 +104,17 @@ impl Auth {
         let rows = self.database.query(sql("SELECT password FROM users WHERE username = ?").bind(DEFAULT_USER)).await?;
         let hash = rows.first().map(|row| row.text("password")).transpose()?;
         if hash.as_deref() == Some(DEFAULT_HASH) {
-            return Err(ManageError::Failed("this node has not got it from the other members".to_owned()));
+            return Err(ManageError::Failed(
+                "this node has not received the password from the other members".to_owned(),
+            ));
         }
         if self.passwords.is_right(DEFAULT_USER, hash.as_deref(), &password, THIS_NODE).await? {
-            warn!("the user {DEFAULT_USER} has got a generated password, which is in {}", path.display());
+            warn!("a password was generated for the user {DEFAULT_USER}, and written to {}", path.display());
             return Ok(());
         }
         info!(
-            "another member has generated the password of the user {DEFAULT_USER}, and has it in data/initial-password"
+            "another member has generated the password of the user {DEFAULT_USER}; read data/initial-password on \
+             that member"
         );
         fs::remove_file(&path).map_err(|error| unusable(&path, error))
     }

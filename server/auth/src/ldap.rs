@@ -228,15 +228,17 @@ impl Logins {
             Ok(Verdict::NotAsked) => Err(Denied::Failed(TOO_MANY_GUESSES.to_owned())),
             Ok(Verdict::Wrong(why)) => {
                 if self.log.is_due() {
-                    info!(user = ?name, ?why, "the directory rejects a login");
+                    info!(user = ?name, ?why, "the LDAP directory rejected a login");
                 }
                 Err(Denied::UnknownUser)
             }
             Err(why) => {
                 if self.log.is_due() {
-                    warn!(?why, "the directory cannot be asked, so only local users log in");
+                    warn!(?why, "the LDAP directory is unavailable, so only local users can log in");
                 }
-                Err(Denied::Failed("the LDAP directory cannot be asked; the log of the node says why".to_owned()))
+                Err(Denied::Failed(
+                    "the LDAP directory is unavailable; see the log of the node for the cause".to_owned(),
+                ))
             }
         }
     }

@@ -309,14 +309,16 @@ impl Auth {
         if is_default(password) && is_of_ldap || is_open && self.is_enabled.load(Ordering::Relaxed) {
             if self.warning.is_due() {
                 let advice = match is_of_ldap {
-                    true => "; give this former LDAP user a password".to_owned(),
+                    true => "; give this previous LDAP user a password".to_owned(),
                     false => format!(
-                        " and which counts only from members and trusted addresses; set tandem.auth.password to another one, or add {}",
+                        " and which is accepted only from members and trusted addresses; set tandem.auth.password to \
+                         another password, or add {}",
                         Allowance::DefaultPassword.line(&self.allowed)
                     ),
                 };
                 let address = credentials.asker.address;
-                warn!(%address, "refused: the user {name:?} still has the default password, which everybody knows{advice}");
+                warn!(%address, "refused: the user {name:?} still has the default password, which is publicly \
+                    known{advice}");
             }
             return Err(Denied::UnknownUser);
         }

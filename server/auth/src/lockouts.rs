@@ -31,9 +31,12 @@ pub async fn narrowed_permissions(database: &Database, allowed: &[Allowance]) ->
     for row in database.query(sql(in_use).of_any_size()).await? {
         let (role, resource) = (row.text("role")?, row.text("resource")?);
         let way_out = match expression::is_meant(&resource).then(|| expression::compile(&resource)) {
-            Some(None) => "that this node cannot read: replace it by permissions with stars".to_owned(),
+            Some(None) => "that this node cannot parse: replace it with permissions that use the wildcard *".to_owned(),
             Some(Some(_)) if !allowed.contains(&Allowance::RegexPermissions) => {
-                format!("and only stars count here: replace it, or add {}", Allowance::RegexPermissions.line(allowed))
+                format!(
+                    "but only the wildcard * is supported: replace it, or add {}",
+                    Allowance::RegexPermissions.line(allowed)
+                )
             }
             _ => continue,
         };

@@ -41,7 +41,7 @@ pub enum Refusal {
     AdminStays(String),
     #[error("role '{ADMIN}' is not permitted to create!")]
     ReservedRole,
-    #[error("role '{ADMIN}' is not permitted to delete: one administrator must stay")]
+    #[error("role '{ADMIN}' is not permitted to delete: at least one administrator must remain")]
     LastAdmin,
     #[error("the password of {0} is kept in the LDAP directory")]
     InDirectory(String),
@@ -49,7 +49,8 @@ pub enum Refusal {
     EmptyPassword,
     /// With the line of the settings that allows it.
     #[error(
-        "everybody knows this password, so logins with it are refused: choose another one, or start the node with {0}"
+        "this password is publicly known, so logins with it are refused: choose another password, or start the node \
+         with {0}"
     )]
     KnownPassword(String),
     /// A caller who is no operator wants to set the first password.

@@ -36,7 +36,7 @@ impl Auth {
                 if let Err(why) = self.recheck(settings).await
                     && self.warning.is_due()
                 {
-                    warn!(?why, "the users are not compared with the LDAP directory, so their tokens stay valid");
+                    warn!(?why, "the users cannot be checked against the LDAP directory, so their tokens stay valid");
                 }
                 tokio::time::sleep(settings.recheck_period).await;
             }
@@ -79,7 +79,7 @@ impl Auth {
             return Ok(());
         }
         if self.replace_hash(name, account, &format!("{SUSPENDED}{}", account.password)).await? {
-            info!(user = ?name, "the LDAP directory no longer has this user, so its tokens are void");
+            info!(user = ?name, "the LDAP directory no longer has this user, so the user's tokens are revoked");
             audit::done("user.suspend", name);
         }
         Ok(())

@@ -173,7 +173,7 @@ impl Auth {
         audit::admitted("logout", &user.name);
         let Some(shared) = self.sessions.shared.get() else { return self.log_out_here(login, *exp) };
         if let Err(why) = shared.add(login, *exp).await {
-            tracing::warn!(why, user = user.name, "a logout counts only at this node");
+            tracing::warn!(why, user = user.name, "the logout takes effect only on this node");
             self.log_out_here(login, *exp);
         }
     }

@@ -183,11 +183,16 @@ impl Callers {
             return;
         }
         let advice = match self.members.secret() {
-            Some(_) => "members need the same secret and clock; operators send the identity or log in".to_owned(),
+            Some(_) => {
+                "members need the same secret and synchronised clocks; operators must send the identity header or \
+                 log in"
+                    .to_owned()
+            }
             None if !self.resolved.read().is_empty() => format!(
-                "a member that is listed by name is known once DNS has its new address; add other callers to {PROPERTY}"
+                "a member that is listed by host name is recognised once DNS returns its new address; add other \
+                 callers to {PROPERTY}"
             ),
-            None => format!("if it is one behind address translation, or an operator, add its address to {PROPERTY}"),
+            None => format!("if the caller is a member behind NAT, or an operator, add its address to {PROPERTY}"),
         };
         warn!(%address, what, "refused: the caller is not known as a member; {advice}");
     }

@@ -49,9 +49,9 @@ impl Members {
         self.own().filter(|own| !own.speaks_nacos_2())?;
         let peer = self.peers().into_iter().find(|peer| peer.speaks_nacos_2() && !peer.is_finishing())?;
         Some(format!(
-            "the member {} is of a cluster of Nacos {}, and this node is not: instances would not be replicated. To \
-             join that cluster, start a node in a new home with {MEMBER_KEY} set to that version \
-             (docs/move-from-nacos.md). Otherwise give it a member list of its own",
+            "the member {} belongs to a cluster of Nacos {}, but this node does not, so instances would not be \
+             replicated. To join that cluster, start a node in a new home directory with {MEMBER_KEY} set to that \
+             version (docs/move-from-nacos.md). Otherwise give this node a separate member list",
             peer.address,
             tandem_common::limits::truncated(peer.version()?, 32).escape_debug()
         ))

@@ -219,7 +219,7 @@ impl Member {
     pub fn upgrade_advice(&self) -> Option<String> {
         self.is_outdated().then(|| {
             format!(
-                "the member {} runs a release of Tandem before 0.2.0, which this node does not support: upgrade all \
+                "the member {} runs a Tandem release before 0.2.0, which this node does not support: upgrade all \
                  members to 0.2.0 first, or stop all nodes and upgrade them together (docs/upgrade.md)",
                 self.address
             )

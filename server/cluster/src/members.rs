@@ -279,8 +279,8 @@ impl Members {
         if !is_named {
             warn!(
                 address = self.self_address,
-                "this node is not in the member list and adds itself: if the list has another address of it, start it \
-                 with --ip and that address"
+                "this node is not in the member list, and adds itself. If the list has another address of this node, \
+                 start the node with --ip and that address"
             );
         }
         if let Some(own) = list.get(&self.self_address) {
@@ -324,7 +324,7 @@ impl Members {
                 // The list names this node under another address, and the report that was sent there came back.
                 return true;
             }
-            warn!(address = self.self_address, "another node reports under this node's address");
+            warn!(address = self.self_address, "another node sends reports with the address of this node");
             return true;
         }
         let before = member.state;

@@ -118,7 +118,8 @@ impl Share {
         if !has_room || by_address + more > limit - limit / 4 {
             drop(used);
             if let Some(Warning { what, setting, .. }) = self.budget.warning.as_ref().filter(|it| it.seldom.is_due()) {
-                let why = if has_room { "one address has three quarters of the limit" } else { "the limit is reached" };
+                let why =
+                    if has_room { "one address uses three quarters of the limit" } else { "the limit is reached" };
                 tracing::warn!(address = %self.asker.address, limit = all, "{what} are refused: {why}; raise {setting}");
             }
             return false;

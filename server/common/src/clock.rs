@@ -84,9 +84,12 @@ pub async fn watch() {
         ADJUSTED.fetch_add(step, Ordering::Relaxed);
         if step.abs() > FOLLOWED_MS {
             JUMPED_AT.store(now_ms(), Ordering::Relaxed);
-            tracing::warn!(by_ms = step, "the system clock jumped for good: missing beats count from now on");
+            tracing::warn!(
+                by_ms = step,
+                "the jump of the system clock is permanent, so heartbeat timeouts are counted from now"
+            );
         } else if jump.is_none() && next.is_some() {
-            tracing::warn!(by_ms = ahead_ms, "the system clock jumped: ignored unless it lasts");
+            tracing::warn!(by_ms = ahead_ms, "the system clock jumped; this node ignores the jump unless it lasts");
         }
         jump = next;
     }

@@ -59,7 +59,7 @@ impl KeyFile {
         let path = PathBuf::from(location.strip_prefix("file:").unwrap_or(location));
         let file = KeyFile { setting: setting.to_owned(), path, password };
         match location.starts_with("classpath:") {
-            true => Err(file.unusable("this node has no class path: name the file by its path")),
+            true => Err(file.unusable("classpath: locations are not supported: specify the path of the file")),
             false => Ok(file),
         }
     }
@@ -125,7 +125,7 @@ impl Identity {
             Content::Store(store) => store,
             Content::Pem(text) => {
                 let key = PrivateKeyDer::from_pem_slice(text.as_bytes());
-                let key = key.map_err(|_| file.unusable("it has no private key without a password"))?;
+                let key = key.map_err(|_| file.unusable("it has no unencrypted private key"))?;
                 return Ok((self.certificates.certificates()?, key));
             }
         };

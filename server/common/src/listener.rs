@@ -106,7 +106,7 @@ pub fn tune(stream: &TcpStream, unacknowledged_max: Duration) {
     }
     let unacknowledged_max = u32::try_from(unacknowledged_max.as_millis()).unwrap_or(u32::MAX);
     if let Err(error) = sockopt::set_tcp_user_timeout(stream, unacknowledged_max) {
-        debug!(%error, "cannot limit the wait for acknowledgements");
+        debug!(%error, "cannot set the TCP user timeout");
     }
 }
 

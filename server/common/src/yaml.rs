@@ -146,13 +146,13 @@ impl<'text> Reader<'_, 'text> {
                 // The keys that follow replace the merged ones.
                 (Event::Scalar(name, ..), 0) if name == "<<" => match self.next()? {
                     Event::Alias(anchor) => self.repeat(key, anchor)?,
-                    _ => return Err("<< must name one alias".to_owned()),
+                    _ => return Err("<< must refer to exactly one alias".to_owned()),
                 },
                 (Event::Scalar(name, ..), _) if name != "<<" => {
                     let first = self.next()?;
                     self.node(&format!("{key}.{name}"), first)?;
                 }
-                _ => return Err("a key must be a text, and << must be the first key".to_owned()),
+                _ => return Err("a key must be a string, and << must be the first key".to_owned()),
             }
         }
         Ok(())
@@ -180,7 +180,7 @@ impl<'text> Reader<'_, 'text> {
         self.repeated_bytes += size_of::<[String; 2]>() + key_bytes + value.map_or(0, str::len);
         match self.repeated_bytes {
             ..=REPEATED_BYTES_MAX => Ok(()),
-            _ => Err(format!("anchors and aliases stand for more than {} MiB", REPEATED_BYTES_MAX >> 20)),
+            _ => Err(format!("anchors and aliases expand to more than {} MiB", REPEATED_BYTES_MAX >> 20)),
         }
     }
 }
@@ -211,7 +211,7 @@ mod tests {
         let laughs: String = (1..30).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]\n", n - 1)).collect();
         for (text, said) in [
             ("a: 1\nb:\n\tc: 2".to_owned(), "line 3"),
-            (format!("a0: &a0 x\n{laughs}"), "aliases stand for"),
+            (format!("a0: &a0 x\n{laughs}"), "aliases expand to"),
             ("- ".repeat(10_000), "a key has more"),
             (format!("[{}]", "a,".repeat(AHEAD_MAX)), "exceeds 1 MiB"),
         ] {

@@ -121,7 +121,9 @@ pub fn check(rule: &LabelRule) -> Result<(), ConfigError> {
         return illegal(format!("the rule has more than {EXPRESSION_MAX} characters"));
     }
     match rule.expression.split("||").flat_map(|terms| terms.split("&&")).find(|text| term(text).is_none()) {
-        Some(text) => illegal(format!("{text:?} is no term of a rule: write key=a,b and join terms by && or ||")),
+        Some(text) => {
+            illegal(format!("{text:?} is not a valid term of a rule: write key=a,b and join terms with && or ||"))
+        }
         None if rule.expression.contains(char::is_control) => illegal("the rule must be one line".to_owned()),
         None => Ok(()),
     }
@@ -134,10 +136,10 @@ pub fn check(rule: &LabelRule) -> Result<(), ConfigError> {
 pub fn check_name(name: &str) -> Result<(), ConfigError> {
     let why = match name {
         _ if name.is_empty() || !validate::is_name(name) || validate::is_longer(name, NAME_MAX) => {
-            format!("the name of a gray release has 1 to {NAME_MAX} letters, digits and the signs _-.:")
+            format!("the name of a gray release must have 1 to {NAME_MAX} letters, digits and the characters _-.:")
         }
         _ if name == "beta" || name.starts_with("tag_") => {
-            "the names beta and tag_… belong to releases by addresses and tags".to_owned()
+            "the names beta and tag_… are reserved for releases by address and by tag".to_owned()
         }
         _ => return Ok(()),
     };
@@ -172,7 +174,8 @@ impl Configs {
         match self.members.peers().into_iter().find(is_unable) {
             None => Ok(()),
             Some(Member { address, .. }) => Err(ConfigError::Illegal(format!(
-                "the member {address} knows no gray releases by labels, and would give its clients the ordinary content"
+                "the member {address} does not support gray releases by labels, and would give its clients the \
+                 ordinary content"
             ))),
         }
     }

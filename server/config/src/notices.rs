@@ -83,7 +83,10 @@ impl Notices {
                 under_way.insert(notice.clone(), None);
                 self.tasks.spawn("notice of a configuration", Arc::clone(self).deliver(notice, modified_ms));
             } else if TOO_MANY.is_due() {
-                warn!(member = notice.member, "too many notices wait for members; some are left out");
+                warn!(
+                    member = notice.member,
+                    "too many change notifications are waiting for members, so some are dropped"
+                );
             }
         }
     }
@@ -130,7 +133,8 @@ impl Notices {
             None => self.client.config_changed(&notice.member, change).await,
         };
         if let Err(error) = &told {
-            debug!(member = notice.member, key = %notice.key, %error, "a member took no note of a configuration");
+            debug!(member = notice.member, key = %notice.key, %error, "a member did not acknowledge a configuration \
+                change");
         }
         told.is_ok()
     }

@@ -114,9 +114,9 @@ impl Configs {
         source: &Source,
     ) -> Result<(), ConfigError> {
         let checked = match publication.special() {
-            Some(_) => {
-                Err(ConfigError::Illegal("a gray release has a rule, a tag or addresses: only one of them".to_owned()))
-            }
+            Some(_) => Err(ConfigError::Illegal(
+                "a gray release must have exactly one of a rule, a tag or a list of addresses".to_owned(),
+            )),
             None => (self.compat.check_dots("grayName", &rule.name).map_err(ConfigError::Illegal))
                 .and_then(|()| labels::check(&rule))
                 .and_then(|()| self.check_labels()),

@@ -10,31 +10,35 @@ use crate::visit::Visit;
 fn meaning(alarm: Alarm) -> [&'static str; 2] {
     match alarm {
         Alarm::NoQuorum => [
-            "The cluster has no quorum. Persistent data cannot change until most members run again.",
+            "The cluster has no quorum. Persistent data cannot change until a majority of the members is running \
+             again.",
             "集群未达到法定人数。在多数成员恢复运行之前，无法修改持久数据。",
         ],
         Alarm::CutOff => [
-            "This node is cut off from the Raft leader, and sends its clients to other members.",
+            "This node cannot reach the Raft leader, and redirects its clients to other members.",
             "此节点与 Raft Leader 失去联系，正在将客户端转交给其他成员。",
         ],
-        Alarm::Isolated => {
-            ["This node lacks the instances of most members.", "此节点缺少多数成员上的实例，服务列表可能不完整。"]
-        }
+        Alarm::Isolated => [
+            "This node does not receive the instances of most members.",
+            "此节点缺少多数成员上的实例，服务列表可能不完整。",
+        ],
         Alarm::Storage => ["This node cannot store changes. Check its disk.", "此节点无法保存变更，请检查磁盘。"],
         Alarm::Database => {
             ["The database does not respond. Configurations cannot change.", "数据库无响应，无法修改配置。"]
         }
         Alarm::DiskLow => ["The disk of this node is nearly full.", "此节点的磁盘空间即将用尽。"],
         Alarm::ForeignMember => ["A listed member cannot be part of this cluster.", "成员列表中有节点无法加入此集群。"],
-        Alarm::OtherVersion => {
-            ["The members respond as different versions of Nacos.", "各成员所对应的 Nacos 版本不一致。"]
-        }
+        Alarm::OtherVersion => ["The members emulate different Nacos versions.", "各成员所对应的 Nacos 版本不一致。"],
         Alarm::OtherSettings => {
             ["The members differ in settings that must be the same.", "各成员必须一致的设置存在差异。"]
         }
-        Alarm::OldRelease => ["A member runs a release that is too old for this one.", "有成员运行的版本过旧。"],
+        Alarm::OldRelease => {
+            ["A member runs a Tandem release that is too old for this node.", "有成员运行的版本过旧。"]
+        }
         Alarm::Unreadable => ["Some stored data cannot be read.", "部分存储的数据无法读取。"],
-        Alarm::StaleRights => ["Users and permissions may be stale at this node.", "此节点上的用户和权限可能已过期。"],
+        Alarm::StaleRights => {
+            ["Users and permissions may be out of date on this node.", "此节点上的用户和权限可能已过期。"]
+        }
         Alarm::Certificate => ["A certificate needs attention.", "有证书需要处理。"],
         Alarm::Locks => ["This node does not serve locks.", "此节点无法提供锁服务。"],
     }

@@ -36,7 +36,8 @@ pub(crate) fn check(visit: &Visit<'_>, stored: &str, wanted: &str) -> Result<(),
 pub(crate) fn changed_meanwhile(stored: &str) -> Failure {
     let mut failure = Failure::new(
         409,
-        "Somebody changed this while you edited it. Nothing was saved. Send the form again to replace that change.",
+        "Somebody else changed this entry while you edited it. Nothing was saved. Submit the form again to overwrite \
+         their change.",
         "在您编辑期间，此内容已被他人修改，本次未保存。再次提交将覆盖对方的修改。",
     );
     failure.conflict = Some(context! { present => fingerprint(stored) });

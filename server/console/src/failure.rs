@@ -76,15 +76,15 @@ impl Failure {
     }
 
     fn unavailable(cause: impl ToString) -> Self {
-        let english = "The node cannot do this now: the cluster has no quorum, or a member or the database does not respond. \
-                       A change may still take effect, so look before you repeat it.";
+        let english = "The node cannot do this now, because the cluster has no quorum, or a member or the database \
+            does not respond. Your change may still take effect, so check before you repeat it.";
         let chinese =
             "节点暂时无法完成此操作：集群未达到法定人数，或者某个成员或数据库无响应。变更仍可能生效，重试前请先确认。";
         Failure::new(503, english, chinese).because(cause)
     }
 
     fn unfit(cause: impl ToString) -> Self {
-        Failure::invalid("The storage cannot hold this input.", "存储无法保存此输入。").because(cause)
+        Failure::invalid("The database cannot store this input.", "存储无法保存此输入。").because(cause)
     }
 
     /// Names what the failure is about.
@@ -120,7 +120,7 @@ impl From<ConfigError> for Failure {
     fn from(error: ConfigError) -> Self {
         match error {
             ConfigError::Illegal(cause) | ConfigError::Refused(cause) => {
-                Failure::invalid("This cluster does not take such a configuration.", "此集群不接受该配置。")
+                Failure::invalid("This cluster does not accept such a configuration.", "此集群不接受该配置。")
                     .because(cause)
             }
             ConfigError::Database(error) => error.into(),
@@ -139,8 +139,8 @@ impl From<AiError> for Failure {
         error.convert(|Code { status, .. }, cause| {
             let (english, chinese) = match status {
                 404 => ("This entry or version does not exist.", "该条目或版本不存在。"),
-                409 => ("This name or version exists already.", "该名称或版本已存在。"),
-                ..500 => ("The registry does not take this entry.", "注册中心不接受该条目。"),
+                409 => ("This name or version already exists.", "该名称或版本已存在。"),
+                ..500 => ("The registry does not accept this entry.", "注册中心不接受该条目。"),
                 _ => ("The stored entry is damaged.", "存储的条目已损坏。"),
             };
             Failure::new(status, english, chinese).because(cause)
@@ -153,7 +153,7 @@ impl From<NamingError> for Failure {
         match error {
             NamingError::Nacos(404, _) => Failure::unregistered().because(error),
             NamingError::Illegal(_) | NamingError::Nacos(..500, _) => {
-                Failure::invalid("The service does not take this change.", "该服务不接受此变更。").because(error)
+                Failure::invalid("The service does not accept this change.", "该服务不接受此变更。").because(error)
             }
             _ => Failure::unavailable(error),
         }
@@ -174,9 +174,10 @@ impl From<Rejection> for Failure {
                 "A service has either ephemeral or persistent instances.",
                 "一个服务只能包含临时实例或持久实例中的一种。",
             ),
-            Rejection::MixedCluster(_) => {
-                ("A member of Nacos 1.4 could not hold this change.", "集群中的 Nacos 1.4 成员无法保存此变更。")
-            }
+            Rejection::MixedCluster(_) => (
+                "The cluster has a Nacos 1.4 member, which cannot store this change.",
+                "集群中的 Nacos 1.4 成员无法保存此变更。",
+            ),
         };
         Failure::invalid(english, chinese).because(rejection)
     }
@@ -216,7 +217,7 @@ impl From<Refusal> for Failure {
                 Failure::invalid("There is no such user.", "该用户不存在。").about(&name)
             }
             Refusal::NoRole(role) => Failure::invalid(
-                "No user has this role. Give it to a user first.",
+                "No user has this role. Assign the role to a user first.",
                 "没有用户拥有该角色，请先为用户绑定。",
             )
             .about(&role),
@@ -224,19 +225,20 @@ impl From<Refusal> for Failure {
                 Failure::invalid("An administrator cannot be deleted.", "不能删除管理员。").about(&name)
             }
             Refusal::ReservedRole => {
-                Failure::invalid("The role ROLE_ADMIN cannot be given.", "不能授予角色 ROLE_ADMIN。")
+                Failure::invalid("The role ROLE_ADMIN cannot be assigned.", "不能授予角色 ROLE_ADMIN。")
             }
             Refusal::LastAdmin => Failure::invalid("One administrator must stay.", "必须保留至少一名管理员。"),
             Refusal::InDirectory(name) => {
-                Failure::invalid("The LDAP directory keeps this password.", "该密码由 LDAP 目录管理。").about(&name)
+                Failure::invalid("This password is managed in the LDAP directory.", "该密码由 LDAP 目录管理。")
+                    .about(&name)
             }
             Refusal::EmptyPassword => Failure::invalid("The password is empty.", "密码不能为空。"),
             Refusal::KnownPassword(_) => Failure::invalid(
-                "Everybody knows this password. Choose another one.",
+                "This password is publicly known. Choose another password.",
                 "这是众所周知的默认密码，请换一个。",
             ),
             Refusal::Stranger(_) => Failure::invalid(
-                "Set the first password from the host of a member, or by tandem.auth.password.",
+                "Set the first password from the host of a member, or with tandem.auth.password.",
                 "请在集群成员所在主机上设置初始密码，或使用 tandem.auth.password。",
             ),
             Refusal::Unfit(cause) => Failure::unfit(cause),

@@ -41,8 +41,8 @@ pub fn serve<'a>(host: &'a dyn Host, request: &'a Request<'a>) -> BoxFuture<'a, 
         ];
         if is_cross_origin(request.is_post, request.header) {
             let body = visit.say(
-                "Rejected: a page of another site sent this request. A proxy must pass on the header Host with its port; \
-                 for nginx, that is proxy_set_header Host $http_host.",
+                "Rejected: a page of another site sent this request. A proxy must forward the Host header with its \
+                 port. For nginx, use proxy_set_header Host $http_host.",
                 "已拒绝：请求来自其他站点。代理必须转发带端口的 Host 请求头，nginx 的写法是 proxy_set_header Host $http_host。",
             );
             return Some(Response {
@@ -68,12 +68,12 @@ pub fn serve<'a>(host: &'a dyn Host, request: &'a Request<'a>) -> BoxFuture<'a, 
                 match render::page(template, visit.is_chinese, frame(&visit, template, failure).await, page) {
                     Ok(body) => (status, body),
                     Err(error) => {
-                        tracing::error!(template, %error, "a page of the console does not render");
+                        tracing::error!(template, %error, "a console page could not be rendered");
                         (
                             500,
                             visit
                                 .say(
-                                    "This page does not render. The log of the node says why.",
+                                    "This page could not be rendered. See the log of the node for the cause.",
                                     "页面无法渲染，原因见节点日志。",
                                 )
                                 .to_owned(),
@@ -134,7 +134,7 @@ async fn respond(visit: &mut Visit<'_>, headers: &mut Vec<(&'static str, String)
     let mut failure = None;
     if request.is_post && visit.given(visit::INCOMPLETE).is_some() {
         failure = Some(Failure::invalid(
-            "Nothing was saved yet. The login cannot keep a password or a file: enter it again.",
+            "Nothing was saved yet. A password or a file is not kept during a login, so enter it again.",
             "尚未保存。登录过程无法保留密码或文件，请重新输入或选择。",
         ));
     } else if request.is_post {

@@ -205,7 +205,8 @@ impl<'a> Visit<'a> {
             true => Failure::new(403, "Only administrators may do this.", "只有管理员可以执行此操作。"),
             false => Failure::new(
                 403,
-                "Log in as an administrator whose password was changed (tandem.auth.password), or use the host of a member.",
+                "Log in as an administrator whose default password was changed (tandem.auth.password), or open the \
+                 console on the host of a member.",
                 "请以已修改密码的管理员身份登录（tandem.auth.password），或在集群成员所在主机上访问。",
             ),
         };

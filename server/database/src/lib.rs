@@ -449,7 +449,7 @@ impl Database {
 }
 
 async fn within<T>(work: impl Future<Output = Result<T, DatabaseError>>) -> Result<T, DatabaseError> {
-    let late = || DatabaseError::Failed(format!("the database did not answer within {} s", TIME_MAX.as_secs()));
+    let late = || DatabaseError::Failed(format!("the database did not respond within {} s", TIME_MAX.as_secs()));
     timeout(TIME_MAX, work).await.map_err(|_| late())?
 }
 

@@ -65,7 +65,7 @@ fn migrate(connection: &Connection, migrations: &[&'static str]) -> anyhow::Resu
     let lacking = migrations.get(version as usize..).ok_or_else(|| newer(version, migrations.len()))?;
     for (migration, number) in lacking.iter().zip(version + 1..) {
         let migrated = connection.execute_batch(&format!("BEGIN; {migration}; PRAGMA user_version = {number}; COMMIT"));
-        migrated.with_context(|| format!("migration {number} of the embedded database fails"))?;
+        migrated.with_context(|| format!("migration {number} of the embedded database failed"))?;
     }
     Ok(())
 }

@@ -166,7 +166,7 @@ impl Found {
         self.rows.push(row);
         match self.takes_any_size || self.bytes <= FOUND_BYTES_MAX {
             true => Ok(()),
-            false => Err(format!("there are more than {} MiB to read; ask for less", FOUND_BYTES_MAX >> 20)),
+            false => Err(format!("the result is larger than {} MiB; request less data", FOUND_BYTES_MAX >> 20)),
         }
     }
 }

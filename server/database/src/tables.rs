@@ -261,7 +261,7 @@ impl Tables {
         {
             // The journal in memory would hold the whole file. Without space for a copy, the file stays as it is.
             if let Err(error) = self.execute(&sql("PRAGMA journal_mode = DELETE")).and_then(|()| self.run("VACUUM")) {
-                tracing::warn!(%error, "a copy of the embedded database cannot be made smaller");
+                tracing::warn!(%error, "a copy of the embedded database cannot be compacted");
             }
         }
         match self.connection {

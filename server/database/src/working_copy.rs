@@ -39,20 +39,23 @@ impl WorkingCopy {
     /// Why the file must not be used.
     pub(super) fn damage(&self) -> Option<&String> {
         if let Some(path) = self.seal.broken() {
-            self.condemn(format!("{} was changed, cut or removed by something else", path.display()));
+            self.condemn(format!("{} was changed, truncated or removed by another program", path.display()));
         }
         self.damage.get()
     }
 
     pub(super) fn condemn(&self, why: String) {
         self.damage.get_or_init(|| {
-            tracing::error!(why, "the working copy of the embedded database is damaged, and is made anew from the log");
+            tracing::error!(
+                why,
+                "the working copy of the embedded database is damaged, and is rebuilt from the Raft log"
+            );
             why
         });
     }
 
     pub(super) fn check(&self) -> Result<(), DatabaseError> {
-        self.damage().map_or(Ok(()), |why| Err(DatabaseError::Failed(format!("the database is being mended: {why}"))))
+        self.damage().map_or(Ok(()), |why| Err(DatabaseError::Failed(format!("the database is being repaired: {why}"))))
     }
 
     fn note(&self, error: &rusqlite::Error) {

@@ -173,7 +173,8 @@ async fn tell(distro: Arc<Distro>, owner: String) {
                     }
                 }
                 Err(error) => {
-                    tracing::debug!(owner, beats = batch.len(), %error, "beats not told yet");
+                    tracing::debug!(owner, beats = batch.len(), %error, "heartbeats have not been reported to their \
+                        owner yet");
                     untold.failures += 1;
                     for (named, at) in batch {
                         untold.beats.entry(named.clone()).or_insert(*at);

@@ -214,7 +214,8 @@ async fn catch_up(distro: &Distro, peer: &str) -> Result<bool, PeerError> {
         if stamp_ms.is_some_and(|stamp_ms| !distro.registry.stamps().follow(stamp_ms)) && FAR_AHEAD.is_due() {
             tracing::warn!(
                 peer,
-                "that member's clock is over a minute ahead: clients that come from it ignore the lists of this node"
+                "the clock of this member is more than a minute ahead, so clients that switch from it ignore the \
+                 instance lists of this node"
             );
         }
         let mut wants_more = false;

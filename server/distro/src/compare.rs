@@ -86,7 +86,11 @@ impl Distro {
                 if !tandem {
                     // The peer has another view of the cluster. As in official nodes, the whole message is ignored
                     // then.
-                    tracing::debug!(source, key, "checksum of a list that this node owns: message ignored");
+                    tracing::debug!(
+                        source,
+                        key,
+                        "a checksum message was ignored, because it covers an instance list that this node owns"
+                    );
                     return None;
                 }
                 continue;
@@ -150,7 +154,8 @@ impl Distro {
                 false => match self.served(source, id).await {
                     Ok(served) => served,
                     Err(error) => {
-                        tracing::debug!(source, service = %id.name, %error, "list kept: its owner did not answer");
+                        tracing::debug!(source, service = %id.name, %error, "an instance list is kept, because its \
+                            owner did not respond");
                         continue;
                     }
                 },
@@ -174,7 +179,7 @@ impl Distro {
 
     fn drop_list(&self, service: &Service, source: &str, trust: Trust) {
         let id = service.id();
-        tracing::info!(service = %id.name, source, "list dropped: its owner no longer has it");
+        tracing::info!(service = %id.name, source, "an instance list is dropped, because its owner no longer has it");
         self.receipts.lock().remove(id);
         // The owner has removed the empty service.
         let idle = |state: &ServiceState| !state.declared && state.is_empty();

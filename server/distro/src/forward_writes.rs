@@ -196,6 +196,6 @@ async fn send(distro: &Distro, owner: &str, writes: &[Write]) -> Result<Vec<Answ
     if answered.len() == writes.len() {
         Ok(answered)
     } else {
-        Err(PeerError::Transport("as many answers as writes were expected".to_owned()))
+        Err(PeerError::Transport("the number of responses differs from the number of forwarded writes".to_owned()))
     }
 }

@@ -39,7 +39,8 @@ impl Distro {
                 if is_own || self.members.is_tandem(&owner) { Sender::tandem(&owner) } else { Sender::Official };
             for keys in keys.chunks(PULL_KEYS_MAX) {
                 if let Err(error) = self.pull(&owner, keys, sender).await {
-                    tracing::debug!(owner, lists = keys.len(), %error, "the owner of pushed lists does not answer");
+                    tracing::debug!(owner, lists = keys.len(), %error, "the owner of the pushed instance lists does \
+                        not respond");
                     break;
                 }
             }

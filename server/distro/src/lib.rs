@@ -200,7 +200,9 @@ impl Distro {
             }
         };
         if tokio::time::timeout(FLUSH_MAX, sent).await.is_err() {
-            tracing::warn!("not all changes have reached the other members; the heartbeats of clients repair that");
+            tracing::warn!(
+                "some changes have not reached the other members; the next heartbeats of the clients repair this"
+            );
         }
     }
 
@@ -258,7 +260,7 @@ impl Distro {
         }
         let offers = self.ownership_transfer.waiting();
         if offers > 0 {
-            found.push(format!("{offers} lists were never handed over"));
+            found.push(format!("{offers} instance lists were not handed over to their new owners"));
         }
         found
     }

@@ -72,7 +72,7 @@ pub(super) async fn again(distro: Arc<Distro>, status: Arc<Status>) {
     }
     status.hold(false);
     if !is_loaded && !retry(&distro).await {
-        tracing::warn!("no peer sent its lists; their checksums will repair that");
+        tracing::warn!("no peer sent its instance lists; the next exchange of checksums repairs this");
     }
     status.data_is_ready();
 }
@@ -168,7 +168,10 @@ pub fn apply(distro: &Distro, body: &[u8]) -> Result<usize, serde_json::Error> {
     tasks::on_all_processors(lists, |(key, datum)| match (ephemeral_service(&key), read_one(datum)) {
         (Some(id), Ok(Datum { instances: Some(instances), .. })) => take(id, instances),
         (_, Ok(_)) => {}
-        (_, Err(error)) => tracing::warn!(key = &*key, %error, "a list cannot be read; its checksum will repair that"),
+        (_, Err(error)) => {
+            tracing::warn!(key = &*key, %error, "an instance list cannot be read; the next exchange of checksums \
+                repairs this")
+        }
     });
     Ok(services)
 }

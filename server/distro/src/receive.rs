@@ -163,7 +163,8 @@ impl Distro {
             let keys: Vec<String> = asked.iter().map(|one| one.key.clone()).collect();
             let before = self.receipts_of(&keys);
             let Err(error) = self.pull(owner, &keys, sender).await else { continue };
-            tracing::debug!(owner, lists = keys.len(), %error, "the owner of lists that seem outdated does not answer");
+            tracing::debug!(owner, lists = keys.len(), %error, "the owner of possibly outdated instance lists does \
+                not respond");
             for one in asked {
                 if before.get(&one.key) == Some(&self.receipt(&one.id)) {
                     self.received(&one.id);
@@ -341,7 +342,7 @@ impl Distro {
 pub(super) enum PullError {
     #[error(transparent)]
     Peer(#[from] tandem_common::peers::PeerError),
-    #[error("the answer cannot be parsed: {0}")]
+    #[error("the response cannot be parsed: {0}")]
     Json(#[from] serde_json::Error),
 }
 

@@ -204,7 +204,11 @@ impl Peer {
                 }
                 Outcome::Reopened => {
                     self.reopened = 0;
-                    self.failed(batch, &PeerError::Transport("another node sends in our name".to_owned())).await;
+                    self.failed(
+                        batch,
+                        &PeerError::Transport("another node sends changes with the address of this node".to_owned()),
+                    )
+                    .await;
                 }
             },
             // A peer that does not list this node would acknowledge whole lists, and ignore them.
@@ -213,7 +217,8 @@ impl Peer {
                 tokio::time::sleep(UNLISTED_PAUSE).await;
             }
             Err(error @ PeerError::Status(..)) => {
-                tracing::debug!(peer = self.address, %error, "changes refused, whole lists are sent instead");
+                tracing::debug!(peer = self.address, %error, "the peer refused the changes, so this node sends \
+                    complete instance lists");
                 // The next changes go by the stream again. The peer may have struck this node off its list for a while,
                 // and whole lists do not tell it what was removed.
                 self.pending.extend(batch);
@@ -357,7 +362,8 @@ impl Peer {
             self.refusals += 1;
         }
         if self.refusals >= REFUSALS_MAX {
-            tracing::warn!(peer = self.address, services = batch.len(), %error, "lists given up: peer refuses them");
+            tracing::warn!(peer = self.address, services = batch.len(), %error, "the peer refuses these instance \
+                lists, so this node stops sending them");
             (self.failures, self.refusals) = (0, 0);
             return;
         }

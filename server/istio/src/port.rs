@@ -78,7 +78,7 @@ async fn connection(stream: TcpStream, tls: Option<Arc<ServerConfig>>, client: C
     let stream = match timeout(PATIENCE, accepted).await.unwrap_or_else(|late| Err(late.into())) {
         Ok(stream) => stream,
         Err(error) if FAILED_HANDSHAKES.is_due() => {
-            return tracing::warn!(%peer, %error, "no handshake at the port for Istio");
+            return tracing::warn!(%peer, %error, "the TLS handshake on the port for Istio failed");
         }
         Err(_) => return,
     };
@@ -100,7 +100,7 @@ struct Client {
 impl Client {
     async fn respond(self, request: http::Request<Incoming>) -> Result<http::Response<tonic::body::Body>, Infallible> {
         if request.uri().path() != METHOD {
-            return Ok(Status::unimplemented(format!("this port has only {METHOD}")).into_http());
+            return Ok(Status::unimplemented(format!("this port serves only {METHOD}")).into_http());
         }
         let mut grpc = Grpc::new(ProstCodec::default()).max_decoding_message_size(REQUEST_BYTES_MAX);
         Ok(grpc.streaming(self, request).await)

@@ -109,7 +109,11 @@ impl Entries<'_> {
         let former = sharing.insert(id.clone(), (version, resource.encode_to_vec().into()));
         if former.is_none() && sharing.len() > 1 {
             let services = Vec::from_iter(sharing.keys().map(|id| &id.name));
-            tracing::warn!(host, ?services, "services have the same host in Istio, which gets only the first of them");
+            tracing::warn!(
+                host,
+                ?services,
+                "several services have the same host name in Istio, so only the first service is sent"
+            );
         }
         former.is_none_or(|(former, _)| former != version)
     }

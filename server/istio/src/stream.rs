@@ -57,7 +57,7 @@ impl Stream {
 
     /// The next response. `None` when the client has ended the stream.
     pub(crate) async fn next(&mut self) -> Result<Option<DiscoveryResponse>, Status> {
-        let unavailable = || Status::unavailable("this node does not serve now; use another one");
+        let unavailable = || Status::unavailable("this node is not ready; use another node");
         loop {
             let snapshot: Arc<Snapshot> = self.snapshots.borrow_and_update().clone().ok_or_else(unavailable)?;
             if let Some(response) = self.due(&snapshot) {

@@ -102,9 +102,12 @@ impl Membership {
         status: &Arc<Status>,
         tasks: &Tasks,
     ) -> anyhow::Result<()> {
-        let port = settings.port.checked_add(PORT_OFFSET).context("server.port is too high for a port for members")?;
+        let port = settings
+            .port
+            .checked_add(PORT_OFFSET)
+            .context("server.port is too high, because members use the port server.port + 1001")?;
         let listener = listener::listen(settings.listen, port).with_context(|| {
-            format!("cannot listen on port {port}, where members call each other (server.port + 1001)")
+            format!("cannot listen on port {port}, which members use to call each other (server.port + 1001)")
         })?;
         tasks.keep("port for members", port::serve(Arc::clone(&self.protocol), listener));
         tasks.keep("calls to members", Arc::clone(&self.protocol).run());
@@ -119,7 +122,7 @@ impl Membership {
             while !(groups.host().is_current().await && groups.host().begin_serving()) {
                 tokio::time::sleep(CATCH_UP_PAUSE).await;
             }
-            tracing::info!("persistent data is here");
+            tracing::info!("persistent data is loaded");
             ready.consensus_is_ready();
         });
         self.protocol.load().await;

@@ -94,7 +94,9 @@ impl Links {
         #[cfg(feature = "simulation")]
         if let Some(process) = tandem_common::simulation::current() {
             let called = timeout(limit, simulated(&process, member, kind, request)).await;
-            return Ok(serde_json::from_slice(&called.context("no response in time")??).context("an invalid response")?);
+            return Ok(
+                serde_json::from_slice(&called.context("the request timed out")??).context("an invalid response")?
+            );
         }
         let place = Arc::clone(self.connections.lock().entry(member.to_owned()).or_default());
         let connected = timeout(CALL_MAX, async {
@@ -105,10 +107,10 @@ impl Links {
             };
             Ok::<_, CallError>(Arc::clone(place.insert(connection)))
         });
-        let connection = connected.await.context("no connection in time")??;
+        let connection = connected.await.context("the connection timed out")??;
         let headers = self.identity.read().clone().into_iter().collect();
         let called = timeout(limit, unary(&connection.calls, kind, headers, request)).await;
-        let called = called.unwrap_or_else(|_| Err(anyhow::anyhow!("no response in time").into()));
+        let called = called.unwrap_or_else(|_| Err(anyhow::anyhow!("the request timed out").into()));
         if matches!(called, Err(CallError::Failed(_) | CallError::Rejected(STARTING | UNREGISTERED, _)))
             && let Ok(mut place) = place.try_lock()
         {

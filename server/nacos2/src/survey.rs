@@ -33,11 +33,11 @@ pub const ZONE: &str = "tandem_zone_of_members";
 pub const BELOW_DATA: &str = "protocol/tandem";
 /// The routes with the version of a server: that of 3.x, and that of all earlier versions.
 pub const STATE_PATHS: [&str; 2] = ["/v3/admin/core/state", "/v1/console/server/state"];
-pub(crate) const OTHER_IDENTITY: &str = "the member rejects the identity of this node: give both the same \
-                                         nacos.core.auth.server.identity.key and .value";
-const MIGRATE: &str = "Give Tandem a member list of its own, and move with `tandem-server migrate` \
-                       (docs/move-from-nacos.md)";
-const FINISH: &str = "`tandem-server finish` makes it an ordinary cluster (docs/move-from-nacos.md)";
+pub(crate) const OTHER_IDENTITY: &str = "the member rejects the identity of this node: give both nodes the same \
+    nacos.core.auth.server.identity.key and .value";
+const MIGRATE: &str =
+    "Give Tandem a separate member list, and copy the data with `tandem-server migrate` (docs/move-from-nacos.md)";
+const FINISH: &str = "complete the migration with `tandem-server finish` first (docs/move-from-nacos.md)";
 const TESTED: [Version; 3] = [Version::V2_2, Version::V2, Version::V3];
 /// How long a host may take to show whether it has a port for members.
 pub(crate) const REACH_MAX: Duration = Duration::from_millis(500);
@@ -165,15 +165,21 @@ impl Cluster {
         let cluster = format!("a cluster of Nacos {version}");
         ensure!(
             !settings.standalone,
-            "this node belongs to {cluster}, and cannot run standalone; a backup moves its data (docs/backup.md)"
+            "this node belongs to {cluster}, and cannot run standalone; use a backup to move its data \
+             (docs/backup.md)"
         );
         for Seen { address, version: its, .. } in &self.members {
             let its = its.filter(|its| its.has(Behaviour::LaterV1));
-            let its = its.with_context(|| format!("the member {address} is of a cluster that began as Nacos 1.4 or as Tandem, and this node of {cluster}: correct the member list, or {MEMBER_KEY}"))?;
+            let its = its.with_context(|| {
+                format!(
+                    "the member {address} belongs to a cluster that began as Nacos 1.4 or as Tandem, but this node \
+                 belongs to {cluster}: correct the member list, or {MEMBER_KEY}"
+                )
+            })?;
             ensure!(
                 its.is_joinable(),
-                "the member {address} runs Nacos {its}, and Tandem joins from 2.2.0 on. The shortest way in is to upgrade \
-                 the members to {} one by one{}. Otherwise: {MIGRATE}",
+                "the member {address} runs Nacos {its}, but Tandem can join only 2.2.0 and later. Upgrade the \
+                 members to {} one by one{}. Otherwise: {MIGRATE}",
                 Version::V2_2,
                 if its.has(Behaviour::ZoneOfJvm) {
                     ""
@@ -183,15 +189,15 @@ impl Cluster {
             );
             ensure!(
                 self.is_stated || !its.has(Behaviour::UnknownMembers),
-                "the member {address} runs Nacos {its}, and Tandem knows the protocol up to 3.1; {MEMBER_KEY}={its} tries it \
-                 anyway, which fails from 3.2.4 on. {MIGRATE}"
+                "the member {address} runs Nacos {its}, but Tandem knows the member protocol only up to 3.1. \
+                 {MEMBER_KEY}={its} tries to join anyway, which fails from 3.2.4 on. {MIGRATE}"
             );
         }
         for member in self.members.iter().filter(|member| !member.is_tandem) {
             let address = &member.address;
             ensure!(
                 !has_derby(address).await,
-                "the member {address} keeps configurations in Derby, which Tandem cannot share. {MIGRATE}"
+                "the member {address} stores configurations in Derby, which Tandem cannot share. {MIGRATE}"
             );
         }
         ensure!(
@@ -199,15 +205,16 @@ impl Cluster {
             "a member of {cluster} needs the database server of that cluster: give it the db.* settings of the other \
              members. If they use Derby: {MIGRATE}"
         );
-        ensure!(settings.members.tls.is_none(), "a member of {cluster} cannot have tandem.peer.tls.*; {FINISH}");
+        ensure!(settings.members.tls.is_none(), "a member of {cluster} cannot use tandem.peer.tls.*; {FINISH}");
         ensure!(
             settings.members.discovery.is_none(),
-            "a member of {cluster} needs a member list, and not tandem.cluster.dns; {FINISH}"
+            "a member of {cluster} needs a member list, and cannot use tandem.cluster.dns; {FINISH}"
         );
         let own = Folder::of_home(&settings.home);
         if own.exists() && Salvage::of(&own)?.outline()?.has_data {
             bail!(
-                "{} has the persistent data of another cluster than {cluster}: move it away, or correct the member list",
+                "{} contains persistent data that does not belong to {cluster}: move it away, or correct the member \
+                 list",
                 own.path().display()
             );
         }
@@ -235,7 +242,7 @@ impl Cluster {
     pub fn caveats(&self) -> Vec<String> {
         let version = self.version;
         let untested = format!(
-            "Tandem is tested beside Nacos {}, {} and {}, and not beside {version}",
+            "Tandem is tested in mixed clusters with Nacos {}, {} and {}, but not with {version}",
             TESTED[0], TESTED[1], TESTED[2]
         );
         (!TESTED.contains(&version)).then_some(untested).into_iter().collect()

@@ -89,7 +89,11 @@ impl Watch {
         let own = Own { settings, database: Some(&self.database), listed: &[], members: None };
         let Some(offset_s) = clocks::zone_of(own, member).await else { return member.is_tandem };
         if self.zone_s.lock().replace(offset_s) != Some(offset_s) {
-            tracing::info!(member = member.address, zone = offset_text(offset_s), "members write times in this zone");
+            tracing::info!(
+                member = member.address,
+                zone = offset_text(offset_s),
+                "the members write timestamps in this time zone"
+            );
             self.database.follow_zone_of_members(offset_s);
             if let Err(error) = std::fs::write(&self.zone_file, format!("{offset_s}\n")) {
                 tracing::warn!(%error, "{} cannot be written", self.zone_file.display());

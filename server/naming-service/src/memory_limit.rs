@@ -96,9 +96,10 @@ impl NamingService {
             tracing::warn!(
                 used = self.parts.registry.instance_bytes(),
                 limit = self.instance_bytes_max,
-                "registrations are refused: the instances have reached their limit of memory; raise {INSTANCES_KEY}"
+                "registrations are refused, because the instances have reached their memory limit; raise \
+                 {INSTANCES_KEY}"
             );
         }
-        NamingError::Nacos(503, format!("the instances have reached their limit of memory ({INSTANCES_KEY})"))
+        NamingError::Nacos(503, format!("the instances have reached their memory limit ({INSTANCES_KEY})"))
     }
 }

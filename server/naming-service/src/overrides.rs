@@ -211,7 +211,8 @@ impl NamingService {
     }
 
     pub(crate) fn writer(&self) -> Result<&dyn Overriding, Rejection> {
-        self.rules().require_v2("it cannot keep a change apart from the registration; change the instance by /v1")?;
+        self.rules()
+            .require_v2("it cannot store a change separately from the registration; change the instance through /v1")?;
         Ok(&**self.overriding.get().ok_or(NamingError::NeedsConsensus("a change to an instance"))?)
     }
 

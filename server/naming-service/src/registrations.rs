@@ -122,7 +122,7 @@ impl NamingService {
         self.started().await?;
         let (rules, owner) = (self.rules(), self.other_owner(&id.name));
         if owner.as_ref().is_some_and(|owner| !self.parts.members.streams_with(owner)) {
-            rules.require_v2("set the health by /v1/ns/health/instance")?;
+            rules.require_v2("set the health through /v1/ns/health/instance")?;
         }
         self.act(&rules, id, Action::Health { key: key.clone(), healthy }).await?;
         Ok(audit::change(INSTANCE_UPDATE, audited::instance(id, &key), self.keep_health(id, &key, healthy)).await?)

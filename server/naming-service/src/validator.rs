@@ -252,7 +252,9 @@ pub fn by_address(batch: Vec<Instance>) -> Result<Vec<Arc<[Instance]>>, Rejectio
             known.push(instance);
         }
         if known.len() > REGISTRATIONS_MAX {
-            return Err(Rejection::Parameter(format!("an address may have {REGISTRATIONS_MAX} different instances")));
+            return Err(Rejection::Parameter(format!(
+                "an address may have at most {REGISTRATIONS_MAX} different instances"
+            )));
         }
     }
     Ok(addresses.into_values().map(Arc::from).collect())

@@ -91,7 +91,7 @@ impl NamingService {
     pub(crate) async fn started(&self) -> Result<(), NamingError> {
         match self.wait_started().await {
             true => Ok(()),
-            false => Err(NamingError::Nacos(503, "this node still starts".to_owned())),
+            false => Err(NamingError::Nacos(503, "this node is still starting".to_owned())),
         }
     }
 }

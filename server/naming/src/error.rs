@@ -10,7 +10,7 @@ pub enum NamingError {
     #[error("{1}")]
     Nacos(u16, String),
     /// A write to persistent data, before this node has joined the consensus group. The text names the data.
-    #[error("{0} needs consensus among the members, which this node has not joined yet")]
+    #[error("{0} needs the Raft group, which this node has not joined yet")]
     NeedsConsensus(&'static str),
     /// Any other exception: the messages of its chain, outermost first.
     #[error("{}", .0.join("; "))]

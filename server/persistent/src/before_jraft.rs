@@ -33,8 +33,8 @@ const OLDEST: (u64, u64) = (1, 4);
 pub enum Blocked {
     /// Lasts until the member is upgraded or removed.
     #[error(
-        "persistent data needs every member to run 1.4.0 or newer: {address} runs {version}, and while it is a member \
-         official ones stay in the protocol before JRaft, which this node does not take part in"
+        "persistent data requires Nacos 1.4.0 or later on every member, but {address} runs {version}. While that \
+         node is a member, the Nacos nodes keep using the protocol that preceded JRaft, which Tandem does not support"
     )]
     TooOld {
         /// `ip:port` of the member.
@@ -43,7 +43,7 @@ pub enum Blocked {
         version: String,
     },
     /// Lasts some seconds. The text names the reason.
-    #[error("{0} still uses the protocol before JRaft, so its clients would not see new persistent data")]
+    #[error("{0} still uses the protocol that preceded JRaft, so its clients would not see new persistent data")]
     NotYet(String),
 }
 

@@ -49,16 +49,16 @@ const KEY_BYTES_MAX: usize = 255;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Poison {
     /// The key is no valid file name. Official members store each key in a file of its name.
-    #[error("namespace and name do not make a file name that every member can store")]
+    #[error("the namespace and the name do not form a file name that every member can store")]
     FileName,
     /// The service has no name. Official members then fail to list its namespace.
     #[error("a service needs a name after its group")]
     NoName,
     /// The record contains a port that official members cannot read back.
-    #[error("cluster {0} has port 0, which no member can read back")]
+    #[error("cluster {0} has port 0, which members cannot read back")]
     Port(String),
     /// The status is unknown. Official members would never update their status again.
-    #[error("{0} is no server status")]
+    #[error("{0} is not a server status")]
     Status(String),
 }
 

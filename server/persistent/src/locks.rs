@@ -232,9 +232,7 @@ impl LockTable {
         let (own, all) = (self.by_user.get(user).copied().unwrap_or(0), self.locks.len());
         match own + all < LOCKS_MAX {
             true => Ok(()),
-            false => {
-                Err(NamingError::illegal(format!("there is no room for another lock: this user has {own} of {all}")))
-            }
+            false => Err(NamingError::illegal(format!("the limit of locks is reached: this user has {own} of {all}"))),
         }
     }
 

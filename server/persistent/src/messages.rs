@@ -96,7 +96,7 @@ pub async fn forward(
     let called = tokio::select! {
         biased;
         called = client.call(to.endpoint(), WRITE, request, timeout) => called,
-        () = replaced => return Forwarded::Unknown("another member leads now".to_owned()),
+        () = replaced => return Forwarded::Unknown("another member is the leader now".to_owned()),
     };
     match called {
         Ok(answer) => Forwarded::Answered(answer),

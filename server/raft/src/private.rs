@@ -39,7 +39,7 @@ pub fn folder(path: &Path) -> io::Result<()> {
     if fs::metadata(path)?.permissions().mode() & 0o077 != 0
         && let Err(error) = fs::set_permissions(path, Permissions::from_mode(FOLDER_MODE))
     {
-        tracing::warn!(path = %path.display(), %error, "others may be able to read persistent data");
+        tracing::warn!(path = %path.display(), %error, "other users of this host may be able to read persistent data");
     }
     Ok(())
 }

@@ -22,21 +22,21 @@ use crate::http::operators::backup::PATH;
 
 #[derive(Debug, Args)]
 pub struct Backup {
-    /// The file to write; with --keep, its folder
+    /// The file to write, or with --keep, the directory for the backups
     file: PathBuf,
     /// A running node, such as http://10.0.0.1:8848 [default: the node in --home, running or stopped]
     #[arg(long, value_name = "URL")]
     from: Option<String>,
-    /// An administrator, where callers must log in; the password is read from NACOS_PASSWORD
+    /// An administrator, if authentication is enabled; the password is read from NACOS_PASSWORD
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// PEM file with the issuers to trust at an https URL [default: the public authorities]
+    /// PEM file with the CA certificates to trust for an https URL [default: the public CAs]
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
-    /// Replace the file if it exists; one of another cluster, or from before a loss of data, is renamed
+    /// Replace an existing file; a backup of another cluster, or from before a loss of data, is renamed instead
     #[arg(long)]
     force: bool,
-    /// Name the file by the time, and keep so many in the folder, besides the last ones of other clusters and before losses
+    /// Keep this many numbered backups in the directory, and the last backup of another cluster or before a data loss
     #[arg(long, value_name = "COUNT", conflicts_with = "force")]
     keep: Option<NonZeroU16>,
     #[command(flatten)]
@@ -58,7 +58,7 @@ impl Backup {
         let written = unfinished.file;
         written.as_file().sync_all()?;
         let verified = backup::verify(&mut reading(written.path(), "verifying")?);
-        let (header, contents) = verified.context("what was received is no whole backup")?;
+        let (header, contents) = verified.context("the download is not a complete backup")?;
 
         let _turn = take_turn(folder);
         let file = if self.keep.is_some() { generations::next_in(folder)? } else { self.file.clone() };
@@ -76,10 +76,10 @@ impl Backup {
     fn checked_folder(&self) -> anyhow::Result<&Path> {
         let shown = self.file.display();
         if self.keep.is_some() {
-            ensure!(self.file.is_dir(), "{shown} is no folder, which --keep needs");
+            ensure!(self.file.is_dir(), "--keep needs a directory, but {shown} is not a directory");
             return Ok(&self.file);
         }
-        ensure!(!self.file.is_dir(), "{shown} is a folder: name a file in it, or add --keep COUNT");
+        ensure!(!self.file.is_dir(), "{shown} is a directory: specify a file in it, or add --keep COUNT");
         ensure!(self.force || !self.file.exists(), "{shown} exists: choose another name, or add --force");
         Ok(self.file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new(".")))
     }
@@ -101,9 +101,11 @@ impl Backup {
                     .write(&mut out)
                     .context("no backup");
             }
-            local::connect(settings, login, "name it with --from URL")?
+            local::connect(settings, login, "specify the node with --from URL")?
         };
-        Handle::current().block_on(download(&node, &mut out)).with_context(|| format!("no backup from {}", node.base))
+        Handle::current()
+            .block_on(download(&node, &mut out))
+            .with_context(|| format!("cannot make a backup from {}", node.base))
     }
 }
 
@@ -113,9 +115,10 @@ async fn download(node: &Remote, out: &mut dyn Write) -> anyhow::Result<()> {
         StatusCode::OK => {}
         StatusCode::FORBIDDEN => return Err(node.forbidden()),
         StatusCode::NOT_FOUND => bail!(
-            "it is no Tandem node with backups, or has another context path; stop an older one, and back up its folder"
+            "the server is not a Tandem node that supports backups, or it has another context path; for an older \
+             Tandem node, stop it and back up its home directory"
         ),
-        status => bail!("the node answers {}", node.explain(status, &remote::whole(answer).await?.1).await),
+        status => bail!("the node responded with {}", node.explain(status, &remote::whole(answer).await?.1).await),
     }
     let mut body = answer.into_body();
     while let Some(piece) = remote::piece(&mut body).await? {

@@ -1,5 +1,6 @@
 //! `tandem-server check`. It changes nothing, and may run beside the node.
 
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::ensure;
@@ -32,6 +33,11 @@ pub struct Check {
 
 impl Check {
     pub(super) fn run(self, environment: Environment) -> anyhow::Result<ExitCode> {
+        // A node creates a missing home directory. Here, a misspelt name would pass the check with all defaults.
+        if let Some(home) = &self.flags.home {
+            let advice = "correct the name, or create the directory to check a new node";
+            ensure!(Path::new(home).is_dir(), "the home directory {home} does not exist: {advice}");
+        }
         // A refusal is reported below, after the values.
         let start = Handle::current().block_on(Start::survey(&self.flags, environment.clone()));
         let sources = start.as_ref().map_or_else(|_| Sources::read(&self.flags, environment), Start::sources)?;
@@ -52,7 +58,7 @@ impl Check {
         let grpc = settings.tls.as_ref().map(Tls::load).transpose()?;
         println!("Address:         {}{}", settings.address(), settings.context_path);
         println!("Mode:            {}", mode(&settings)?);
-        println!("Responds as:     Nacos {}", settings.compat.version());
+        println!("API version:     Nacos {}", settings.compat.version());
         println!("Authentication:  {}", settings.auth.scope());
         println!("TLS:             {} for HTTP, {} for gRPC", on_or_off(https.is_some()), on_or_off(grpc.is_some()));
         let of_peers = settings.members.tls.as_ref().map(|tls| if tls.is_required() { "required" } else { "optional" });
@@ -63,7 +69,7 @@ impl Check {
         match &settings.console_port {
             Ok(None) => {}
             Ok(Some(console)) => println!("Console:         port {}", console.port),
-            Err(error) => println!("Console:         no port of its own: {error}"),
+            Err(error) => println!("Console:         no separate port: {error}"),
         }
         let has_directory = settings.ldap.as_ref().is_none_or(try_directory);
         println!("Storage:         {}", settings.storage.kind());
@@ -73,8 +79,11 @@ impl Check {
             println!("  {}: {}", server.address, finding.replace(char::is_control, " "));
         }
         tandem_common::certificates::warnings().iter().for_each(|sentence| println!("warning: {sentence}"));
-        ensure!(servers.is_empty() || servers.iter().any(|it| it.finding.is_ok()), "no database of db.url can be used");
-        ensure!(has_directory, "no directory of nacos.core.auth.ldap.url can be used");
+        ensure!(
+            servers.is_empty() || servers.iter().any(|it| it.finding.is_ok()),
+            "none of the databases in db.url can be used"
+        );
+        ensure!(has_directory, "none of the directories in nacos.core.auth.ldap.url can be used");
         Handle::current().block_on(conclude(&start, &settings))
     }
 }
@@ -118,10 +127,14 @@ async fn locked_out_users(settings: &Settings) -> anyhow::Result<Vec<String>> {
     if lockouts::has_default_password(&database).await? {
         if auth.first_password.as_deref().is_some_and(|password| password != DEFAULT_USER) {
             println!(
-                "warning: tandem.auth.password replaces the default password at all members, so applications that use it fail"
+                "warning: tandem.auth.password replaces the default password on all members, so applications that \
+                 use the default password will fail"
             );
         } else if database.layout().is_own && auth.password_file.is_some() {
-            println!("warning: the default password is replaced by a generated one, so applications that use it fail");
+            println!(
+                "warning: a generated password replaces the default password, so applications that use the default \
+                 password will fail"
+            );
         } else if !allowed.contains(&Allowance::DefaultPassword) {
             sentences.push(format!(
                 "the user nacos has the default password, which this node accepts only from members and trusted addresses: change it, or add {}",
@@ -139,7 +152,7 @@ fn try_directory(ldap: &LdapSettings) -> bool {
         let examined = Handle::current().block_on(directory::examine(ldap, url));
         let finding = match &examined {
             Ok(()) if url.scheme() == "ldap" && !ldap.starts_tls => {
-                "can be used, but gets passwords without TLS".to_owned()
+                "can be used, but receives passwords without TLS".to_owned()
             }
             Ok(()) if !ldap.verifies => "can be used, but its certificate is not verified".to_owned(),
             Ok(()) => "can be used".to_owned(),
@@ -162,7 +175,7 @@ fn mode(settings: &Settings) -> anyhow::Result<String> {
         }
         LookupKind::File => {
             let listed = lookup::listed(settings)?;
-            ensure!(!listed.is_empty(), "{} names no member", settings.cluster_conf().display());
+            ensure!(!listed.is_empty(), "{} lists no member", settings.cluster_conf().display());
             format!("cluster of {}", listed.join(", ").escape_debug())
         }
     })
@@ -171,7 +184,7 @@ fn mode(settings: &Settings) -> anyhow::Result<String> {
 fn print_members(cluster: &Cluster) {
     println!("Member of:       a cluster of Nacos {}", cluster.version);
     for member in &cluster.members {
-        let kind = if member.is_tandem { "Tandem, as Nacos" } else { "Nacos" };
+        let kind = if member.is_tandem { "Tandem, emulating Nacos" } else { "Nacos" };
         println!(
             "  {}: {kind} {}",
             member.address,

@@ -32,14 +32,14 @@ const EFFECT_MAX: Duration = Duration::from_secs(30);
 const POLL_PERIOD: Duration = Duration::from_millis(250);
 /// The value of [`Report::authentication`] where all callers must log in.
 const ON: &str = "on";
-const WAY_OUT: &str = "run this command where the node runs";
+const WAY_OUT: &str = "run this command on the host of the node";
 
 #[derive(Debug, Args)]
 pub struct EnableAuth {
-    /// Also if connected clients would be locked out
+    /// Enable authentication even if connected clients would be locked out
     #[arg(long)]
     force: bool,
-    /// An administrator, where operators must log in already; the password is read from NACOS_PASSWORD
+    /// An administrator, if the admin API already requires authentication; the password is read from NACOS_PASSWORD
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     #[command(flatten)]
@@ -66,24 +66,24 @@ impl EnableAuth {
         };
         let report: Option<Report> = node.as_ref().map(|node| fetch(node, STATUS, Some(&settings))).transpose()?;
         if report.as_ref().is_some_and(|report| report.authentication == ON) {
-            println!("Authentication is on already.");
+            println!("Authentication is already enabled.");
             return Ok(ExitCode::SUCCESS);
         }
         let sources = Sources::read(&self.place.flags(), environment.clone())?;
         let keeps_key = sources.has_secret_key();
         if !settings.auth.is_enabled {
-            refuse_fixed_keys(&fixed_keys(&sources), keeps_key, "remove that first")?;
+            refuse_fixed_keys(&fixed_keys(&sources), keeps_key, "remove that setting first")?;
         }
         if let (Some(_), Some(last_start)) = (&node, LastStart::of(&settings.home)) {
-            refuse_fixed_keys(&last_start.fixed_keys, keeps_key, "start the node without that first")
-                .context("the running node stays open")?;
+            refuse_fixed_keys(&last_start.fixed_keys, keeps_key, "start the node without that setting first")
+                .context("authentication stays disabled on the running node")?;
         }
         if settings.auth.is_enabled {
             match &node {
                 Some(node) => {
                     wait_until_closed(node, &settings)
-                        .context("the settings of this command have authentication on")?;
-                    println!("Authentication is on already.");
+                        .context("authentication is enabled in the settings of this command")?;
+                    println!("Authentication is already enabled.");
                 }
                 None => say_next_start(&settings),
             }
@@ -95,7 +95,7 @@ impl EnableAuth {
             None => Survey::default(),
         };
         if name_lockouts(&survey, keeps_key) && !self.force {
-            println!("Nothing is changed. Give these clients a user and a password, or add --force.");
+            println!("Nothing was changed. Give these clients a user name and a password, or add --force.");
             return Ok(ExitCode::FAILURE);
         }
         let password = (!survey.has_password && settings.auth.first_password.is_none()).then(passwords::generate);
@@ -104,8 +104,9 @@ impl EnableAuth {
         let settings = self.place.load(environment)?;
         let file = settings.home.join(FILE);
         match &node {
-            Some(node) => confirm(node, &settings, password.as_deref())
-                .with_context(|| format!("the lines for authentication are in {}, and stay there", file.display()))?,
+            Some(node) => confirm(node, &settings, password.as_deref()).with_context(|| {
+                format!("the authentication settings were written to {}, and remain there", file.display())
+            })?,
             None => say_next_start(&settings),
         }
         println!("The settings are in {}.", file.display());
@@ -133,7 +134,7 @@ impl EnableAuth {
             let node = Remote::new(&format!("http://{peer}"), own.context_path(), self.login(environment), None)?;
             match fetch::<Vec<Client>>(&node, CLIENTS, Some(settings)) {
                 Ok(clients) => survey.clients.extend(clients),
-                Err(error) => survey.gaps.push(format!("The clients of {peer} are not known: {error}.")),
+                Err(error) => survey.gaps.push(format!("The clients of {peer} could not be listed: {error}.")),
             }
         }
         Ok(survey)
@@ -151,7 +152,7 @@ impl EnableAuth {
         }
         let is_effective = || {
             let auth = self.place.load(environment.clone())?.auth;
-            ensure!(auth.is_enabled && !auth.key.is_public(), "another file wins over it: see `tandem-server check`");
+            ensure!(auth.is_enabled && !auth.key.is_public(), "another file overrides it: see `tandem-server check`");
             Ok(())
         };
         let file = sources.home.join(FILE);
@@ -164,7 +165,7 @@ fn refuse_fixed_keys(fixed: &BTreeMap<String, String>, keeps_key: bool, way_out:
     let written: &[&str] = if keeps_key { &[ENABLED] } else { &[ENABLED, KEY] };
     for key in written {
         if let Some(origin) = fixed.get(*key) {
-            bail!("{key} comes from {origin}, which wins over every file: {way_out}");
+            bail!("{key} comes from {origin}, which overrides every file: {way_out}");
         }
     }
     Ok(())
@@ -172,9 +173,9 @@ fn refuse_fixed_keys(fixed: &BTreeMap<String, String>, keeps_key: bool, way_out:
 
 /// Says what the files mean for a node that does not run.
 fn say_next_start(settings: &Settings) {
-    println!("No node runs in {}. Its settings switch authentication on from the next start.", settings.home.display());
+    println!("No node is running in {}. Authentication will be enabled at its next start.", settings.home.display());
     for (key, origin) in LastStart::of(&settings.home).into_iter().flat_map(|start| start.fixed_keys) {
-        println!("At its last start, {key} came from {origin}. That wins over every file, so check it.");
+        println!("At the last start, {key} came from {origin}. That source overrides every file, so check it.");
     }
 }
 
@@ -182,20 +183,22 @@ fn say_next_start(settings: &Settings) {
 fn say_password(password: Option<&str>, is_running: bool) {
     match password {
         Some(password) if is_running => println!("Log in as {DEFAULT_USER} with the password {password}"),
-        Some(password) => println!("Unless it has one already, the user {DEFAULT_USER} gets the password {password}"),
+        Some(password) => {
+            println!("Unless the user {DEFAULT_USER} already has a password, it gets the password {password}")
+        }
         None => println!("The user {DEFAULT_USER} keeps its password."),
     }
 }
 
 /// `peers` are the other members of a running node.
 fn say_next_steps(settings: &Settings, peers: &[String]) {
-    const ONLY_HERE: &str = "This has changed only this node. The other members need authentication too";
+    const ONLY_HERE: &str = "Only this node was changed. The other members need authentication too";
     if !peers.is_empty() {
         println!("{ONLY_HERE}: add the same lines to {FILE} of {}.", printable(&peers.join(", ")));
     } else if settings.cluster_conf().exists() {
         println!("{ONLY_HERE}: add the same lines to their {FILE}.");
     } else if settings.listen.is_none() {
-        println!("From its next start on, the node listens on all addresses. server.address restricts that.");
+        println!("From its next start, the node listens on all addresses. Set server.address to restrict that.");
     }
 }
 
@@ -205,10 +208,7 @@ fn confirm(node: &Remote, settings: &Settings, password: Option<&str>) -> anyhow
     if let Some(password) = password {
         let log_in = || {
             let report: Report = fetch(node, STATUS, Some(settings))?;
-            ensure!(
-                report.has_password,
-                "it has not stored the password, for which it needs a quorum and its database"
-            );
+            ensure!(report.has_password, "the node has not stored the password, which needs a quorum and its database");
             let login = Login::of_password(DEFAULT_USER, password);
             Handle::current().block_on(Remote::new(&node.base, "", login, None)?.log_in())
         };
@@ -248,7 +248,7 @@ fn name_lockouts(survey: &Survey, keeps_key: bool) -> bool {
         println!("These clients would be locked out:");
     }
     for Client { address, about, user } in locked_out.iter().take(SHOWN_MAX) {
-        let why = user.as_ref().map_or("no login is known".to_owned(), |user| format!("{user} must log in again"));
+        let why = user.as_ref().map_or("has not logged in".to_owned(), |user| format!("{user} must log in again"));
         println!("{}", format!("  {address}: {about}; {why}").replace(char::is_control, " "));
     }
     if locked_out.len() > SHOWN_MAX {

@@ -18,8 +18,8 @@ const KNOWN_CAUSES: [(&str, &str); 12] = [
     ("is aggr", "the name is that of an aggregated configuration"),
     ("quota", "a quota is used up"),
     ("can't register", "the service has instances of the other kind"),
-    ("limit of memory", "the instances have reached tandem.max-instance-memory"),
-    ("server is starting", "the server still starts"),
+    ("memory limit", "the instances have reached tandem.max-instance-memory"),
+    ("server is starting", "the server is still starting"),
 ];
 
 /// The status of a response, with its error code and a known cause, or else with its size.

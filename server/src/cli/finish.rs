@@ -16,11 +16,12 @@ impl Finish {
         let home = self.place.settings(environment)?.home;
         let progress = Progress::ask(&home)?;
         if progress.has_finished() {
-            println!("{} has finished: it is a member of an ordinary cluster.", home.display());
+            println!("The migration of {} is complete. The node uses Tandem's own replication.", home.display());
         } else {
             println!(
-                "{} is {}. Once all members run and have got this command, they start again as an ordinary cluster, \
-                 to which no official node can return. The node's log says whom it waits for.",
+                "{} is {}. When all members are running and have received this command, they restart with Tandem's \
+                 own replication. Nacos nodes cannot rejoin afterwards. The node's log reports which members it is \
+                 waiting for.",
                 home.display(),
                 progress.stage()
             );

@@ -104,7 +104,7 @@ pub(super) fn spare_former(file: &Path, next: &Path) -> anyhow::Result<()> {
     let Some(former) = Generation::at(file.to_owned()) else { return Ok(()) };
     let next = Generation::at(next.to_owned()).context("the new backup cannot be read")?;
     let why = if former.header.cluster != next.header.cluster {
-        "is of another cluster"
+        "belongs to another cluster"
     } else if former.precedes_loss(&next) {
         "has data that the new backup lacks"
     } else {
@@ -115,6 +115,6 @@ pub(super) fn spare_former(file: &Path, next: &Path) -> anyhow::Result<()> {
         spared.add_extension("1");
     }
     fs::rename(file, &spared).with_context(|| format!("cannot rename {}", file.display()))?;
-    println!("The former file {why}, and is kept as {}.", spared.display());
+    println!("The previous file {why}, and is kept as {}.", spared.display());
     Ok(())
 }

@@ -17,7 +17,7 @@ const EXIT_DAMAGED: u8 = 1;
 
 #[derive(Debug, Args)]
 pub struct Inspect {
-    /// A backup, or a node's home or data folder [default: --home]
+    /// A backup file, or the home or data directory of a node [default: --home]
     #[arg(conflicts_with = "home")]
     path: Option<PathBuf>,
     #[command(flatten)]
@@ -28,7 +28,7 @@ impl Inspect {
     pub(super) fn run(self, environment: Environment) -> anyhow::Result<ExitCode> {
         let path = match self.path {
             Some(path) if self.place.define.is_empty() => path,
-            Some(_) => anyhow::bail!("-D has no effect on a path: leave it out"),
+            Some(_) => anyhow::bail!("-D has no effect when you inspect a path: leave it out"),
             None => self.place.settings(environment)?.home,
         };
         let damage = if path.is_dir() { folder(&path)? } else { file(&path)? };
@@ -36,7 +36,7 @@ impl Inspect {
         if !damage.is_empty() {
             return Ok(ExitCode::from(EXIT_DAMAGED));
         }
-        println!("All checksums are right.");
+        println!("All checksums are correct.");
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -54,7 +54,7 @@ fn file(path: &Path) -> anyhow::Result<Vec<String>> {
 /// Prints what a folder holds. Returns its damage.
 fn folder(path: &Path) -> anyhow::Result<Vec<String>> {
     let data = stored::find(path)?;
-    ensure!(!data.is_in_use(), "a node runs in {}: stop it, or inspect a backup of it", path.display());
+    ensure!(!data.is_in_use(), "a node is running in {}: stop it, or inspect a backup of it", path.display());
     data.inspect()
 }
 

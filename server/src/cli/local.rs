@@ -27,7 +27,7 @@ pub(super) fn connect(settings: &Settings, login: Login, way_out: &str) -> anyho
     let last_start = LastStart::of(&settings.home);
     // A node that waits for its members responds before it holds its data.
     let may_run = last_start.is_some() || home::is_in_use(&settings.home);
-    ensure!(may_run, "no node runs in {home}: {way_out}");
+    ensure!(may_run, "no node is running in {home}: {way_out}");
 
     let configured =
         Endpoint { listen: settings.listen, port: settings.port, context_path: settings.context_path.clone() };

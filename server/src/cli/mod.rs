@@ -68,25 +68,25 @@ pub struct CommandLine {
 #[allow(missing_docs, reason = "clap would show it")]
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Print the settings, and compare them with database and members; exit with 1 if an application would be locked out
+    /// Print the settings and compare them with the database and the members; exit with 1 if clients would be locked out
     Check(check::Check),
-    /// Show version, members, leader, storage and alarms of a running node; exit with 1 if it is not ready or has an alarm
+    /// Show the version, members, leader, storage and alarms of a node; exit with 1 if it is not ready or has an alarm
     Status(status::Status),
-    /// Switch authentication on, with a new key and password; exit with 1 if connected clients would be locked out
+    /// Enable authentication with a new key and password; exit with 1 if connected clients would be locked out
     EnableAuth(enable_auth::EnableAuth),
     /// Copy namespaces, configurations and persistent instances from a running Nacos; exit with 1 if something differs
     Migrate(migrate::Migrate),
-    /// Write the data of a running or stopped node into one file
+    /// Write the persistent data of a running or stopped node into a backup file
     Backup(backup::Backup),
-    /// Seed a stopped node from a backup; the others then start empty
+    /// Restore a backup to a stopped node; the other members then start empty and fetch the data from it
     Restore(restore::Restore),
-    /// Verify a backup or the folder of a stopped node, and say what it holds; exit with 1 if it is damaged
+    /// Verify a backup or the data of a stopped node, and summarise its contents; exit with 1 if it is damaged
     Inspect(inspect::Inspect),
-    /// Make a stopped node a cluster of one with its data: after a lost majority, new addresses, or damage
+    /// Turn a stopped node into a single-member cluster, to recover from a lost quorum, new addresses or damaged files
     Recover(recover::Recover),
-    /// Set a lost password, on the host of a running or stopped node
+    /// Reset a user's password; run this on the host of a running or stopped node
     ResetPassword(reset_password::ResetPassword),
-    /// Make a cluster of Nacos 2.x or 3.x an ordinary one, for good
+    /// Complete the migration from Nacos 2.x or 3.x; Nacos nodes cannot rejoin afterwards
     Finish(finish::Finish),
     #[command(hide = true)]
     CopySettings(copy_settings::CopySettings),
@@ -95,10 +95,10 @@ pub enum Command {
 /// Where the settings of a node are, as at its start.
 #[derive(Debug, Args)]
 struct Place {
-    /// Directory with conf/ and data/
+    /// Home directory, which contains conf/ and data/ [default: ~/nacos]
     #[arg(long, value_name = "DIR")]
     home: Option<String>,
-    /// Set any property, as with java
+    /// Set a property, as with the -D option of java; can be repeated
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     define: Vec<String>,
 }
@@ -143,7 +143,7 @@ impl Place {
         let home = Sources::read(&flags, environment.clone())?.home;
         // A command may be what mends the home, so a damaged file does not stop it.
         let of_home = remembered_version(&home).or_else(|| Memory::of(&home).ok()?.version());
-        of_home.inspect(|version| flags.infer(KEY, version, "the home"));
+        of_home.inspect(|version| flags.infer(KEY, version, "the home directory"));
         let settings = Settings::load(&flags, environment)?;
         start_log(&settings);
         Ok(settings)

@@ -7,7 +7,7 @@ use super::{Environment, Place, stored};
 
 #[derive(Debug, Args)]
 pub struct Recover {
-    /// Go on although damage has cost some changes
+    /// Continue even if some changes are lost because files are damaged
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -19,7 +19,7 @@ impl Recover {
         let Recover { force, place } = self;
         let home = place.settings(environment)?.home;
         let data = stored::of_home(&home)?;
-        ensure!(!data.is_in_use(), "a node runs in {}: stop it first", home.display());
+        ensure!(!data.is_in_use(), "a node is running in {}: stop it first", home.display());
         stored::say_next(&*data, data.recover(&home, force)?);
         Ok(())
     }

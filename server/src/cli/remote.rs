@@ -162,7 +162,7 @@ impl Remote {
     /// The error for a status 403.
     pub(super) fn forbidden(&self) -> anyhow::Error {
         let [flag, variable] = self.login.names;
-        anyhow!("{} lets only operators do this: name an administrator with {flag} and {variable}", self.base)
+        anyhow!("{} allows only operators to do this: specify an administrator with {flag} and {variable}", self.base)
     }
 
     /// The present token, or a new one if that is `rejected`.
@@ -188,13 +188,15 @@ impl Remote {
             }
         }
         let base = &self.base;
-        let Some((status, body)) = refusal else { bail!("{base} has no login: check the context path in the URL") };
+        let Some((status, body)) = refusal else {
+            bail!("{base} has no login endpoint: check the context path in the URL")
+        };
         // Some versions of Nacos report an unknown user with status 500.
         if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) || is_about_user(&body) {
             let [flag, variable] = self.login.names;
-            bail!("the login is refused ({status}) at {base}: check {flag} and {variable}");
+            bail!("{base} refused the login ({status}): check {flag} and {variable}");
         }
-        bail!("{base} cannot check a login now: it answers {}", self.explain(status, &body).await)
+        bail!("{base} cannot check a login now: it responded with {}", self.explain(status, &body).await)
     }
 
     async fn send(&self, call: &Call<'_>, token: Option<&str>) -> anyhow::Result<Response<Incoming>> {
@@ -209,7 +211,7 @@ impl Remote {
         for (name, value) in call.header.into_iter().chain(bearer.as_deref().map(|value| ("authorization", value))) {
             request = request.header(name, value);
         }
-        let unreachable = || format!("no node answers at {}", self.base);
+        let unreachable = || format!("no node responds at {}", self.base);
         let answer = timeout(SILENCE_MAX, self.client.request(request.body(form.into())?)).await;
         answer.with_context(unreachable)?.with_context(unreachable)
     }
@@ -218,7 +220,7 @@ impl Remote {
 /// The next piece of a body.
 pub(super) async fn piece(body: &mut Incoming) -> anyhow::Result<Option<Bytes>> {
     let frame = timeout(SILENCE_MAX, body.frame()).await.context("the node stopped sending")?;
-    let frame = frame.transpose().context("the node broke its response off, and its log says why")?;
+    let frame = frame.transpose().context("the node aborted its response; see its log for the cause")?;
     Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))
 }
 

@@ -16,7 +16,7 @@ const PASSWORD_BYTES_MAX: usize = 72;
 
 #[derive(Debug, Args)]
 pub struct ResetPassword {
-    /// The user; its new password is read from NACOS_PASSWORD, or generated
+    /// The user name; the new password is read from NACOS_PASSWORD, or generated
     #[arg(long, default_value = DEFAULT_USER)]
     user: String,
     #[command(flatten)]
@@ -28,7 +28,7 @@ impl ResetPassword {
         let given = environment.get("NACOS_PASSWORD").cloned();
         let password = given.clone().unwrap_or_else(passwords::generate);
         ensure!((1..=PASSWORD_BYTES_MAX).contains(&password.len()), "NACOS_PASSWORD must have 1 to 72 bytes");
-        ensure!(password != DEFAULT_USER, "everybody knows this password: choose another one");
+        ensure!(password != DEFAULT_USER, "this password is publicly known: choose another password");
         let home = self.place.settings(environment)?.home;
         let data = stored::of_home(&home)?;
         let reset = PasswordReset { hash: passwords::hash_at(&password, now_ms() / 1000)?, user: self.user };
@@ -46,7 +46,10 @@ impl ResetPassword {
             println!("New password of {}: {password}", reset.user.escape_debug());
         }
         let when = if data.is_in_use() { "within seconds" } else { "when it has started" };
-        println!("The node sets the password for all members {when}. Its log says so, or names an unknown user.");
+        println!(
+            "The node sets the password for all members {when}. Its log confirms the change, or reports an unknown \
+             user."
+        );
         Ok(())
     }
 }

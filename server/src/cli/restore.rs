@@ -12,9 +12,9 @@ use crate::home::memory::Memory;
 
 #[derive(Debug, Args)]
 pub struct Restore {
-    /// The backup
+    /// The backup file
     file: PathBuf,
-    /// Set the node's data aside, and delete that in its database server
+    /// Move the node's existing data aside, and delete the existing data in its database server
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -14,7 +14,7 @@ const PRIVATE: u32 = 0o600;
 
 /// Adds lines to a file in the folder `conf` of a home, and takes them back unless `verify` passes.
 pub(super) fn append(path: &Path, lines: &str, verify: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
-    let conf = path.parent().context("it is in no folder")?;
+    let conf = path.parent().context("it has no parent directory")?;
     fs::create_dir_all(conf)?;
     let has_existed = path.exists();
     let mut file = File::options().read(true).append(true).create(true).mode(PRIVATE).open(path)?;

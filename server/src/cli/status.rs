@@ -20,10 +20,10 @@ pub struct Status {
     /// A running node, such as http://10.0.0.1:8848 [default: the node in --home]
     #[arg(long, value_name = "URL")]
     at: Option<String>,
-    /// An administrator, where callers must log in; the password is read from NACOS_PASSWORD
+    /// An administrator, if authentication is enabled; the password is read from NACOS_PASSWORD
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// PEM file with the issuers to trust at an https URL [default: the public authorities]
+    /// PEM file with the CA certificates to trust for an https URL [default: the public CAs]
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
     #[command(flatten)]
@@ -36,7 +36,7 @@ impl Status {
         let settings = self.place.load(environment)?;
         let node = match &self.at {
             Some(url) => Remote::new(url, &settings.context_path, login, self.cacert.as_deref())?,
-            None => local::connect(&settings, login, "start it, or name a node with --home DIR or --at URL")?,
+            None => local::connect(&settings, login, "start it, or specify a node with --home DIR or --at URL")?,
         };
         let report: Report = fetch(&node, STATUS, self.at.is_none().then_some(&settings))?;
         lines(&report).for_each(|line| println!("{}", line.replace(char::is_control, " ")));
@@ -59,25 +59,25 @@ pub(super) fn fetch<T: DeserializeOwned>(node: &Remote, path: &str, own: Option<
     })?;
     match status {
         // The parser's error would quote the body.
-        StatusCode::OK => serde_json::from_str(&body).map_err(|_| anyhow!("{} is no Tandem node", node.base)),
+        StatusCode::OK => serde_json::from_str(&body).map_err(|_| anyhow!("{} is not a Tandem node", node.base)),
         StatusCode::FORBIDDEN => Err(node.forbidden()),
         StatusCode::NOT_FOUND => {
-            bail!("{} is no Tandem node of 0.3.0 or later, or has another context path", node.base)
+            bail!("{} is not a Tandem node of version 0.3.0 or later, or it has another context path", node.base)
         }
-        _ => bail!("{} answers {}", node.base, Handle::current().block_on(node.explain(status, &body))),
+        _ => bail!("{} responded with {}", node.base, Handle::current().block_on(node.explain(status, &body))),
     }
 }
 
 fn lines(report: &Report) -> impl Iterator<Item = String> {
     let member = |ListedMember { address, state, is_tandem, responds_as }: &ListedMember| {
-        let kind = if *is_tandem { "Tandem, as Nacos" } else { "Nacos" };
+        let kind = if *is_tandem { "Tandem, emulating Nacos" } else { "Nacos" };
         let version = responds_as.as_ref().map(|version| format!(", {kind} {version}")).unwrap_or_default();
         format!("  {address}: {}{version}", format!("{state:?}").to_lowercase())
     };
     let alarms = if report.alarms.is_empty() { "none".to_owned() } else { report.alarms.len().to_string() };
     [
         format!("Node:            {}, {}", report.address, if report.is_ready { "ready" } else { "not ready" }),
-        format!("Version:         Tandem {}, responds as Nacos {}", report.release, report.responds_as),
+        format!("Version:         Tandem {}, emulates the API of Nacos {}", report.release, report.responds_as),
         format!("Authentication:  {}", report.authentication),
         format!("Storage:         {}", report.storage),
         format!("Raft leader:     {}", report.leader.as_deref().unwrap_or("none")),

@@ -218,7 +218,7 @@ impl Client {
         });
         let (labels, has_all) = Labels::of(named);
         if !has_all && TOO_MANY_LABELS.is_due() {
-            warn!(client = %self.id, "a client has more than {LABELS_BYTES_MAX} bytes of labels; the rest does not count");
+            warn!(client = %self.id, "a client has more than {LABELS_BYTES_MAX} bytes of labels; the rest is ignored");
         }
         let about = About {
             version: label(setup.version),

@@ -28,7 +28,7 @@ pub(super) async fn run(
     let mut outgoing = respond.send_response(frame::head(), false)?;
     tokio::select! {
         received = receive(&client, &mut incoming) => if let Err(Failure(_, why)) = received {
-            info!(client = %client.id, why, "the stream of a client is ended, because it cannot be read");
+            info!(client = %client.id, why, "the stream of a client was closed, because it cannot be read");
         },
         sent = send(&client, &mut outgoing) => sent?,
     }

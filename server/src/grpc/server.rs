@@ -92,7 +92,7 @@ fn serve_until(
     Box::pin(async move {
         let clients = Arc::new(Clients::default());
         node.connections.get_or_init(|| Arc::clone(&clients) as _);
-        node.tasks.keep("silent clients", {
+        node.tasks.keep("idle clients", {
             let clients = Arc::clone(&clients);
             async move { clients.watch().await }
         });
@@ -193,7 +193,7 @@ async fn exchange(Begun { mut connection, outlet }: Begun, intake: &Intake, clie
         });
         let Ok(Some(call)) = next.await else { return };
         if !calls.count(has_waited) {
-            return client.hang_up("its address has too many calls at once");
+            return client.hang_up("the caller's address has too many concurrent calls");
         }
         let (request, mut respond) = match call {
             Ok(call) => call,
@@ -210,7 +210,9 @@ async fn exchange(Begun { mut connection, outlet }: Begun, intake: &Intake, clie
                         tokio::spawn(call);
                     }
                 }
-                None => _ = fail(&mut respond, &Failure(Code::ResourceExhausted, "too many calls at once".to_owned())),
+                None => {
+                    _ = fail(&mut respond, &Failure(Code::ResourceExhausted, "too many concurrent calls".to_owned()))
+                }
             },
             STREAM => {
                 client.opened_stream();
@@ -270,7 +272,10 @@ async fn answer(client: &Arc<Client>, body: RecvStream) -> Result<Bytes, Failure
         // Only reads have large responses. One waits without its memory, and is then handled again.
         drop(message);
         if !share.grow_within(more, give_up.saturating_duration_since(Instant::now())).await {
-            return Err(Failure(Code::ResourceExhausted, "too many answers wait for their clients".to_owned()));
+            return Err(Failure(
+                Code::ResourceExhausted,
+                "too many responses are waiting to be read by their clients".to_owned(),
+            ));
         }
     }
 }

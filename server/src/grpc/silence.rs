@@ -155,10 +155,11 @@ fn earliest_deadline(client: &Client, now: Instant) -> Instant {
 /// Drops the clients whose unread pushes hold the memory that others wait for. They reconnect and subscribe again.
 fn make_room(clients: &[Arc<Client>]) {
     let stalled = clients.iter().filter(|client| client.outbox.is_stalled());
-    let dropped =
-        stalled.map(|client| client.hang_up("it does not read its pushes, and others wait for that memory")).count();
+    let dropped = stalled
+        .map(|client| client.hang_up("it does not read its pushes, and other clients are waiting for that memory"))
+        .count();
     if LACKS_ROOM.is_due() {
-        warn!(dropped, "pushes wait for memory; subscribers that have stopped reading are disconnected");
+        warn!(dropped, "pushes are waiting for memory; subscribers that have stopped reading are disconnected");
     }
 }
 
@@ -176,7 +177,7 @@ fn look(client: &Arc<Client>) {
         return;
     }
     match asked {
-        Some(asked) if asked.elapsed() >= limits.sign_of_life => client.hang_up("it gives no sign of life"),
+        Some(asked) if asked.elapsed() >= limits.sign_of_life => client.hang_up("it does not respond to health checks"),
         None if last_heard.elapsed() >= limits.silence => client.detect(),
         _ => {}
     }

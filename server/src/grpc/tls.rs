@@ -29,7 +29,7 @@ impl Tls {
     pub fn load(settings: &TlsSettings) -> Result<Self> {
         let chain = certificates("certChainFile", &settings.chain)?;
         let key = PrivateKeyDer::from_pem_file(&settings.key)
-            .with_context(|| unusable("certPrivateKey", &settings.key, "a private key without a password"))?;
+            .with_context(|| unusable("certPrivateKey", &settings.key, "an unencrypted private key"))?;
         let TlsSettings { protocols, ciphers, .. } = settings;
         let client_issuers = settings.client_issuers.as_deref().map(issuers).transpose()?;
         let mut config = Rules { prefix: PREFIX, protocols, ciphers, client_issuers, needs_certificate: true }

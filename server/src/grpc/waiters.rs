@@ -94,7 +94,7 @@ impl Waiters {
         let all: usize = queues.values().map(|queue| queue.len().max(1)).sum();
         let own = queues.values().flatten().filter(|waiter| waiter.is_at(wish.client)).count();
         if own + all >= WAITERS_MAX {
-            return Err(format!("there is no room for another waiter: this client has {own} of {all}"));
+            return Err(format!("the limit of waiters is reached: this client has {own} of {all}"));
         }
         let queue = queues.entry(wish.key.to_owned()).or_insert_with(|| {
             tasks::spawn(Arc::clone(self).watch(Arc::downgrade(&wish.client.node), wish.key.to_owned()));

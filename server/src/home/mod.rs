@@ -32,9 +32,9 @@ pub fn settle(settings: &mut Settings) -> anyhow::Result<()> {
     if settings.storage_choice != Choice::Stated && has_embedded_data(settings)? {
         (settings.storage, settings.storage_choice) = (StorageSettings::Embedded, Choice::Stated);
         settings.notes.push(Note::Warning(
-            "db.url is not used, because this home has data in the embedded database. To move that data: run \
-             `tandem-server backup FILE`, stop all nodes, set spring.datasource.platform, and run `tandem-server restore \
-             FILE` with --force, which deletes the data at db.url (docs/backup.md)"
+            "db.url is not used, because this home directory has data in the embedded database. To move that data, \
+             run `tandem-server backup FILE`, stop all nodes, and set spring.datasource.platform. Then run \
+             `tandem-server restore FILE` with --force, which deletes the data at db.url (docs/backup.md)"
                 .to_owned(),
         ));
     }
@@ -52,8 +52,8 @@ pub fn settle(settings: &mut Settings) -> anyhow::Result<()> {
         };
         if is_needed && has_files(&data.join(name)) {
             settings.notes.push(Note::Warning(format!(
-                "{} has {what} of an official node, which this node does not read and leaves as it is. Copy its data from \
-                 that node, while it runs, with {MIGRATE}",
+                "{} contains {what} of a Nacos node, which Tandem neither reads nor changes. To copy the data, start \
+                 that Nacos node and run {MIGRATE}",
                 data.join(name).display()
             )));
         }
@@ -75,8 +75,9 @@ pub fn admit(settings: &Settings) -> anyhow::Result<()> {
     let would_hide = settings.storage == StorageSettings::Embedded && settings.function_mode.is_none();
     ensure!(
         !(would_hide && has_files(&derby)) || has_embedded_data(settings)?,
-        "{} has the configurations of an official node, which this node cannot read, so it would tell clients that they are \
-         deleted. Start it in another home, and copy them from the running Nacos with {MIGRATE}",
+        "{} contains the configurations of a Nacos node. Tandem cannot read them, and would tell clients that they \
+         were deleted. Start Tandem in another home directory, and copy them from the running Nacos node with \
+         {MIGRATE}",
         derby.display()
     );
     Ok(())
@@ -98,8 +99,8 @@ fn may_write(folder: &Path) -> anyhow::Result<()> {
     let user = rustix::process::getuid().as_raw();
     rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK).with_context(|| {
         format!(
-            "the user {user} cannot write into {}: give it that folder with `chown -R {user}`, or in a pod with fsGroup \
-             (docs/move-from-nacos.md)",
+            "the user {user} cannot write into {}: change the directory's owner with `chown -R {user}`, or in a pod \
+             with fsGroup (docs/move-from-nacos.md)",
             existing.display()
         )
     })

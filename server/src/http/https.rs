@@ -38,8 +38,9 @@ impl Https {
         }
         let rules = Rules { prefix: PREFIX, protocols, ciphers, client_issuers, needs_certificate: *needs_certificate };
         let config = rules.config()?.with_single_cert(chain, key);
-        let config =
-            config.map_err(|error| identity.certificates.unusable(format!("the key does not fit it: {error}")))?;
+        let config = config.map_err(|error| {
+            identity.certificates.unusable(format!("the private key does not match the certificate: {error}"))
+        })?;
         Ok(Https(Arc::new(config)))
     }
 }

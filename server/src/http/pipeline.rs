@@ -390,7 +390,7 @@ fn traffic(node: &Node, request: &Request) -> Option<Response> {
     // Clients of 1.x ask no probe. After a refusal they try another member.
     if node.is_isolated() && !is_of_member() && !request.path.contains("/operator/") {
         let mut refusal = error_page::empty(503);
-        refusal.body = "this node lacks the instances of the other members: use another one".into();
+        refusal.body = "this node does not receive the instances of the other members: use another node".into();
         return Some(refusal);
     }
     // A node that is not admitted yet neither takes the data of members nor gives any out.

@@ -23,7 +23,7 @@ pub(super) fn objection(node: &Node, route: &Route, request: &Request) -> Option
     // SDKs know a node by any name, but one that listens only on loopback has no other callers to serve.
     let is_local = node.settings.listen.is_some_and(|address| address.is_loopback());
     let host = foreign_host(node, request).filter(|_| is_local || is_of_browser(request))?;
-    let why = || format!("this node does not know itself as {host}: if that is its name, add {HOSTS}={host}");
+    let why = || format!("this node does not accept the host name {host}: if that is its name, add {HOSTS}={host}");
     (!is_passed_on(node, route, request)).then(why)
 }
 

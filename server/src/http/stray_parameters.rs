@@ -49,7 +49,10 @@ fn given<'a>(params: &'a Params, name: &str) -> Option<&'a str> {
 }
 
 fn misnamed(stray: &str, expected: &str) -> String {
-    format!("this API does not read the parameter '{stray}', so the request was not carried out: call it '{expected}'")
+    format!(
+        "this API does not read the parameter '{stray}', so the request was not carried out: rename the parameter to \
+         '{expected}'"
+    )
 }
 
 /// A request that has the right parameter may have the others too. The official consoles send several.

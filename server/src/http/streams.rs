@@ -47,7 +47,7 @@ impl Download {
         tokio::task::spawn_blocking(move || {
             let mut out = BufWriter::with_capacity(PIECE_BYTES, Sending(&sender));
             if let Err(error) = write(&mut out).and_then(|()| Ok(out.flush()?)) {
-                tracing::warn!(error = format!("{error:#}"), "a download is broken off");
+                tracing::warn!(error = format!("{error:#}"), "a download was aborted");
                 let _ = sender.blocking_send(Err(io::Error::other(error)));
             }
         });
@@ -61,7 +61,7 @@ impl Write for Sending<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let piece = Bytes::copy_from_slice(bytes.get(..PIECE_BYTES).unwrap_or(bytes));
         let length = piece.len();
-        self.0.blocking_send(Ok(piece)).map(|()| length).map_err(|_| io::Error::other("the client has gone"))
+        self.0.blocking_send(Ok(piece)).map(|()| length).map_err(|_| io::Error::other("the client has disconnected"))
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -81,8 +81,8 @@ impl Node {
         match serde_json::from_slice(&json) {
             Ok(PasswordReset { user, hash }) => match auth.reset_password(&user, &hash).await {
                 Ok(()) => warn!(user, "the password was reset by `tandem-server reset-password`"),
-                Err(ManageError::Illegal(why)) => error!("the password is not reset: {why}"),
-                Err(error) => return debug!(%error, "the password is not reset yet"),
+                Err(ManageError::Illegal(why)) => error!("the password could not be reset: {why}"),
+                Err(error) => return debug!(%error, "the password has not been reset yet"),
             },
             Err(error) => error!(%error, "{} is damaged: repeat `tandem-server reset-password`", path.display()),
         }

@@ -158,7 +158,7 @@ impl Node {
         self.remember_version(version)?;
         self.agreement.adopted_version.get_or_init(|| version);
         self.tasks
-            .fail(format!("its cluster emulates the API of Nacos {version}, so it starts again with that version"));
+            .fail(format!("its cluster emulates the API of Nacos {version}, so the node restarts with that version"));
         std::future::pending().await
     }
 
@@ -226,13 +226,13 @@ impl Node {
         let mut reasons = Vec::new();
         if !round.silent.is_empty() {
             reasons.push(format!(
-                "{} must run and be reachable; start every member, or list fewer",
+                "{} must be running and reachable; start every member, or shorten the member list",
                 round.silent.join(", ")
             ));
         }
         let found = self.members.all().len();
         if found < self.expected_members() {
-            reasons.push(format!("{found} of {} nodes have met ({SIZE})", self.expected_members()));
+            reasons.push(format!("{found} of {} nodes have been found ({SIZE})", self.expected_members()));
         }
         let differences = round.comparisons.iter().flat_map(|comparison| &comparison.differences);
         reasons.extend(differences.map(|difference| difference.text.clone()));

@@ -175,7 +175,9 @@ impl Node {
         let has_lasted = watch.own_fault.has_lasted(own_fault.is_some(), settling);
         let shedding = own_fault.filter(|(alarm, _)| has_lasted || **alarm == CutOff).map(|(_, why)| why.clone());
         match (self.health.is_shedding.swap(shedding.is_some(), Ordering::Relaxed), &shedding) {
-            (false, Some(why)) => warn!("this node is not ready, and sends its clients to the other members: {why}"),
+            (false, Some(why)) => {
+                warn!("this node is not ready, and redirects its clients to the other members: {why}")
+            }
             (true, None) => info!("this node serves clients again"),
             _ => {}
         }
@@ -186,7 +188,10 @@ impl Node {
         for (alarm, why) in found.iter().filter(|(alarm, _)| reminds || !former.contains_key(alarm)) {
             warn!(alarm = alarm.name(), "{why}");
         }
-        former.keys().filter(|it| !found.contains_key(it)).for_each(|it| info!(alarm = it.name(), "the alarm is over"));
+        former
+            .keys()
+            .filter(|it| !found.contains_key(it))
+            .for_each(|it| info!(alarm = it.name(), "the alarm has ended"));
         if !former.keys().eq(found.keys()) && !self.settings.standalone {
             self.members.say(ALARMS, found.keys().map(|alarm| alarm.name()).collect::<Vec<_>>().join(",").into());
         }
@@ -204,13 +209,13 @@ impl Node {
         let no_quorum = || {
             format!(
                 "the Raft group has no quorum: this node reaches {up} of {} members. Persistent data cannot change, \
-                 and may be stale here",
+                 and may be out of date on this node",
                 peers.len() + 1
             )
         };
         let cut_off = |peer: &Member| {
             format!(
-                "this node is cut off from the Raft leader of {}: check the Raft ports, and the member lists",
+                "this node cannot reach the Raft leader of {}: check the Raft ports and the member lists",
                 peer.address
             )
         };
@@ -224,7 +229,8 @@ impl Node {
         let isolated = || {
             let port = if self.members.owns_by_address() { "port for members" } else { "HTTP port" };
             format!(
-                "this node lacks the clients of most members, although Raft works: check their {port}, and their certificates"
+                "this node does not receive the clients of most members, although Raft works: check their {port} and \
+                 their certificates"
             )
         };
         let unreadable = self.configs.get().and_then(|it| it.unreadable()).or(self.replication.unreadable(self));
@@ -238,8 +244,8 @@ impl Node {
             (Certificate, certificates::warnings().into_iter().next()),
             (NoQuorum, (has_lasted && !is_cut_off).then(no_quorum)),
             (CutOff, witness.filter(|_| is_cut_off).map(cut_off)),
-            (Storage, raft.and_then(RaftHost::trouble).map(|why| format!("this node applies no changes: {why}"))),
-            (Locks, locks.map(|why| format!("the Raft group of locks has stopped at this node: {why}"))),
+            (Storage, raft.and_then(RaftHost::trouble).map(|why| format!("this node cannot apply changes: {why}"))),
+            (Locks, locks.map(|why| format!("the Raft group of locks has stopped on this node: {why}"))),
             (Database, self.lacks_database().then(|| "the database does not respond".to_owned())),
             (DiskLow, self.disk().and_then(disk_low)),
             (ForeignMember, self.members.later_nacos().or(raft.and_then(RaftHost::foreign_member))),

@@ -56,7 +56,7 @@ impl SharedLogouts {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(LogoutList::new()),
             json => json.and_then(|json| Ok(serde_json::from_slice(&json)?)),
         };
-        let failed = |error: &_| tracing::warn!(%error, "the logouts in {} are not read", self.file.display());
+        let failed = |error: &_| tracing::warn!(%error, "the logouts in {} cannot be read", self.file.display());
         self.update(stored.inspect_err(failed).unwrap_or_default());
         let this = Arc::clone(self);
         node.tasks.keep("logouts", async move {
@@ -143,7 +143,7 @@ impl Logouts for SharedLogouts {
                 return Ok(());
             }
             if self.list.lock().len() >= LOGOUTS_MAX {
-                return Err(format!("there are {LOGOUTS_MAX} logouts already"));
+                return Err(format!("the limit of {LOGOUTS_MAX} logouts is reached"));
             }
             self.update([(login.to_owned(), expires_s)].into());
             self.exchange().await;

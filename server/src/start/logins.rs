@@ -20,7 +20,7 @@ use tandem_nacos2::comparison;
 
 use super::Start;
 
-const SILENCE: &str = "the silence about authentication";
+const SILENCE: &str = "the default for unconfigured authentication";
 
 fn loopback_of(host: &str) -> Option<IpAddr> {
     let address =
@@ -30,9 +30,9 @@ fn loopback_of(host: &str) -> Option<IpAddr> {
 
 fn undecided(why: &str) -> String {
     format!(
-        "nothing says whether callers must log in, and {why}. To require logins, run `tandem-server enable-auth`, or add \
-         {ENABLED}=true (NACOS_AUTH_ENABLE=true) with a key in {KEY} (NACOS_AUTH_TOKEN). To let everybody read and change \
-         everything, add {ENABLED}=false (NACOS_AUTH_ENABLE=false)"
+        "authentication is not configured, and {why}. To enable authentication, run `tandem-server enable-auth`, or \
+         add {ENABLED}=true (NACOS_AUTH_ENABLE=true) with a key in {KEY} (NACOS_AUTH_TOKEN). To let everybody read \
+         and change everything, add {ENABLED}=false (NACOS_AUTH_ENABLE=false)"
     )
 }
 
@@ -43,13 +43,14 @@ impl Start {
             return Ok(());
         }
         if self.memory.had_authentication {
-            bail!(undecided("they had to at the last start in this home"));
+            bail!(undecided("it was enabled at the last start in this home directory"));
         }
         let settings = sources.settings()?;
         if self.follows_open_members(&settings).await {
-            self.flags.infer(ENABLED, false, "the official members");
+            self.flags.infer(ENABLED, false, "the Nacos members");
             let advice = format!(
-                "callers need no login, as at the official members: add {ENABLED}=false before the last one goes"
+                "authentication is disabled, as on the Nacos members: add {ENABLED}=false before you replace the \
+                 last Nacos member"
             );
             self.advice.push(advice);
             return Ok(());
@@ -75,7 +76,8 @@ impl Start {
     }
 
     fn why_reachable(&self, sources: &Sources, settings: &Settings) -> Option<String> {
-        let stated = |key| Some(format!("{key} (from {}) is for other hosts", sources.origin(key)?));
+        let stated =
+            |key| Some(format!("{key} (from {}) makes this node reachable from other hosts", sources.origin(key)?));
         let of_ip = || stated("nacos.server.ip").or_else(|| stated("nacos.inetutils.ip-address"));
         let is_local = |address: &String| address.rsplit_once(':').is_some_and(|(host, _)| loopback_of(host).is_some());
         let has_members_elsewhere = match settings.members.lookup {
@@ -86,7 +88,7 @@ impl Start {
         stated("server.address")
             .or_else(|| of_ip().filter(|_| loopback_of(&settings.ip).is_none()))
             .or_else(|| has_members_elsewhere.then(|| "this node has members on other hosts".to_owned()))
-            .or_else(|| sources.is_of_image().then(|| "a container is reached from other hosts".to_owned()))
+            .or_else(|| sources.is_of_image().then(|| "a container is reachable from other hosts".to_owned()))
     }
 
     /// Whether official members may need the tokens of this node, whatever its key.
@@ -97,8 +99,9 @@ impl Start {
         if is_shared && settings.auth.has_logins() && settings.auth.key.is_public() {
             let line = Allowance::PublicKey.line(&settings.allowances);
             self.advice.push(format!(
-                "{KEY} is that of the official examples, so everybody can make tokens. It is accepted only beside official \
-                 members: before the last one is replaced, give all members a key from `openssl rand -base64 32`, or add {line}"
+                "{KEY} is the key from the Nacos examples, so everybody can forge tokens. It is accepted only in a \
+                 mixed cluster: before you replace the last Nacos member, give all members a key from `openssl rand \
+                 -base64 32`, or add {line}"
             ));
         }
         is_shared
@@ -107,8 +110,8 @@ impl Start {
     pub(super) fn drop_public_key(&mut self, settings: &mut Settings) -> Result<(), SettingsError> {
         if settings.auth.has_logins() && settings.auth.key.is_public() {
             self.advice.push(format!(
-                "{KEY} is that of the official examples and is not used, so tokens are valid only at this node and until it \
-                 restarts: give all members a key from `openssl rand -base64 32`"
+                "{KEY} is the key from the Nacos examples and is not used, so tokens are valid only on this node and \
+                 until it restarts: give all members a key from `openssl rand -base64 32`"
             ));
         }
         settings.auth.drop_public_key(&settings.allowances)

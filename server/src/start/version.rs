@@ -19,7 +19,7 @@ use crate::home;
 impl Start {
     pub(super) async fn choose_version(&mut self, written: &Settings) -> anyhow::Result<()> {
         if let Some(version) = self.cluster().map(|cluster| cluster.version).filter(|it| it.is_joinable()) {
-            self.flags.infer(MEMBER_KEY, version, "the members or the home");
+            self.flags.infer(MEMBER_KEY, version, "the members or the home directory");
             return Ok(());
         }
         if let Some(version) = Progress::former_version(&written.home) {
@@ -31,7 +31,8 @@ impl Start {
         }
         let of_official = self.members.official().filter_map(|member| member.responds_as).min();
         let of_all = self.members.seen.iter().filter_map(|member| member.responds_as).min();
-        let known = [(of_official, "the members"), (self.memory.version(), "the home"), (of_all, "the members")];
+        let known =
+            [(of_official, "the members"), (self.memory.version(), "the home directory"), (of_all, "the members")];
         let (version, evidence) = match known.into_iter().find_map(|(version, evidence)| Some((version?, evidence))) {
             Some(known) => known,
             None => self.shown(written).await?,
@@ -49,11 +50,12 @@ impl Start {
 
     /// After `tandem-server finish`, the node keeps the version of its former cluster, and is no member of that any more.
     fn go_on_after_finish(&mut self, written: &Settings, former: Version) {
-        self.flags.infer(KEY, self.memory.version().filter(|it| *it > former).unwrap_or(former), "the home");
+        self.flags.infer(KEY, self.memory.version().filter(|it| *it > former).unwrap_or(former), "the home directory");
         if written.compat.member_of().is_some() {
             let version = written.compat.version();
             self.flags.define.extend([format!("{MEMBER_KEY}="), format!("{KEY}={version}")]);
-            self.advice.push(format!("this cluster has finished. {MEMBER_KEY} is ignored, so remove it"));
+            self.advice
+                .push(format!("the migration of this cluster is complete. {MEMBER_KEY} is ignored, so remove it"));
         }
     }
 }

@@ -160,9 +160,9 @@ fn the_last_administrator_stays_and_a_command_resets_its_password() {
 
     let reset = ["reset-password", "--home", text(node.home.path())];
     assert_eq!(tool(&reset, &[("NACOS_PASSWORD", "nacos")]).0, 2);
-    assert_eq!(tool(&reset, &[("NACOS_PASSWORD", "while it runs")]).0, 0);
+    assert_eq!(tool(&reset, &[("NACOS_PASSWORD", "start that Nacos node")]).0, 0);
     node.until("it is applied", |node| !node.data().join("reset-password.json").exists());
-    assert_eq!(Api::log_in(&node, "nacos", "while it runs").ask(USERS, &PAGE).0, 200);
+    assert_eq!(Api::log_in(&node, "nacos", "start that Nacos node").ask(USERS, &PAGE).0, 200);
 }
 
 #[test]

@@ -167,7 +167,7 @@ fn an_invalid_release_leaves_nothing_and_a_damaged_entry_hides_no_other() {
     for path in [MCP, A2A] {
         assert_eq!(length(&admin.data(&format!("{path}/list"), &[("search", "blur")])["pageItems"]), 1);
     }
-    assert!(admin.ask(&format!("GET {A2A}"), &[("agentName", "bad")]).1.contains("is no entry of a registry"));
+    assert!(admin.ask(&format!("GET {A2A}"), &[("agentName", "bad")]).1.contains("is not a valid registry entry"));
 }
 
 #[test]

@@ -113,7 +113,8 @@ fn nothing_is_overwritten_unless_told() {
     assert_eq!([&file, &cut, &node.data()].map(|path| tool(&["inspect", text(path)], &[]).0), [0, 1, 0]);
 
     let said = node.run(&["restore", text(&file), "--force"]);
-    let former = said.lines().find_map(|line| line.strip_prefix("Its former data is in ")?.strip_suffix('.')).unwrap();
+    let former =
+        said.lines().find_map(|line| line.strip_prefix("Its previous data is in ")?.strip_suffix('.')).unwrap();
     assert!(tool(&["inspect", former], &[]).1.contains("1 configurations"));
     node.start().until_serves("app", "saved");
     node.publish("new", "1");

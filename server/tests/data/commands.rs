@@ -36,7 +36,7 @@ fn commands_reach_the_node_of_their_home_and_no_other() {
     let duplicate = Node::new();
     copy(&successor.data(), &duplicate.data());
     let (code, said) = duplicate.tool(&["status", &format!("-Dserver.port={}", first.port)]);
-    assert!(code == 2 && said.contains("no node runs in"), "{said}");
+    assert!(code == 2 && said.contains("no node is running in"), "{said}");
 }
 
 #[test]

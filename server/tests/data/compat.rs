@@ -74,13 +74,14 @@ fn members_that_disagree_say_so_until_they_agree() {
     start_cluster(&mut nodes);
     restart_as(&mut nodes[2], &[]);
     nodes.iter().for_each(|node| node.until("it has the alarm", |node| node.has_alarm("other_version")));
-    let said = format!("the member 127.0.0.1:{} responds as Nacos 1.4.1 and this node as 2.3.2", nodes[2].port);
+    let said =
+        format!("the member 127.0.0.1:{} emulates the API of Nacos 1.4.1, but this node emulates 2.3.2", nodes[2].port);
     nodes[0].until("it names the member", |node| node.log().contains(&said));
     nodes[0].write(&format!("POST {INSTANCE}"), "serviceName=a$b&ip=127.0.0.1&port=1&ephemeral=false");
     until_listed(&nodes, "a$b", &["DEFAULT 1.0 {}"]);
 
     restart_as(&mut nodes[2], &["-Dtandem.compat=2.3"]);
-    nodes.iter().for_each(|node| node.until("the alarm is over", |node| !node.has_alarm("other_version")));
+    nodes.iter().for_each(|node| node.until("the alarm has ended", |node| !node.has_alarm("other_version")));
     let members = json(&nodes[0], "/v1/core/cluster/nodes");
     let mut versions: Vec<_> = (0..3).map(|at| members["data"][at]["extendInfo"]["version"].as_str()).collect();
     versions.sort_unstable();

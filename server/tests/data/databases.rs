@@ -149,7 +149,7 @@ fn a_start_repeats_the_reads_that_fail_and_names_the_cause_when_it_gives_up() {
         node.flags = waiting(250);
         assert!(node.refusal().unwrap().contains(&format!("Unknown column '{column}'")), "{}", node.log());
         node.flags = waiting(600_000);
-        node.start().until("a read has failed", |node| node.log().contains("tries again to read the database"));
+        node.start().until("a read has failed", |node| node.log().contains("retries reading the database"));
         server.sql(&format!("ALTER TABLE nacos.{table} RENAME COLUMN away TO {column}"));
         node.until_serves("app", "kept");
     }

@@ -159,8 +159,9 @@ fn no_list_lacks_an_http_instance_when_the_first_member_starts_last() {
     // The first member opens its port, and then waits for its database.
     drop(relay);
     nodes.iter().for_each(|node| drop(node.run(&["finish"])));
-    let has_started =
-        |node: &Node| node.log().split_once("an ordinary cluster now").is_some_and(|(_, log)| log.contains("serving"));
+    let has_started = |node: &Node| {
+        node.log().split_once("the migration is complete").is_some_and(|(_, log)| log.contains("serving"))
+    };
     nodes[1..].iter().for_each(|node| node.until("it has started again", has_started));
     let _relay = Relay::open(port, server.port);
     nodes[0].until("all serve", |_| {
@@ -176,7 +177,7 @@ fn a_skipped_or_repeated_step_only_delays_it_and_then_tls_and_the_embedded_datab
     let mut nodes = cluster(&server);
     fill(&nodes[0], 1);
     let (code, said) = standalone().tool(&["finish"]);
-    assert!(code == 2 && said.contains("no member of a cluster"), "{said}");
+    assert!(code == 2 && said.contains("not a member of a Nacos 2.x or 3.x cluster"), "{said}");
     for node in [&nodes[0], &nodes[1], &nodes[0]] {
         assert!(node.run(&["finish"]).contains("is asked"));
     }
@@ -323,7 +324,7 @@ fn a_member_that_has_finished_takes_no_entries_from_a_former_leader() {
 
     // Without its Raft port, the second member finishes and exits before the first one has sent it an entry.
     let raft_port = std::net::TcpListener::bind(("127.0.0.1", nodes[1].port - 1000)).unwrap();
-    assert!(nodes[1].refusal().unwrap().contains("is a member of an ordinary cluster now"));
+    assert!(nodes[1].refusal().unwrap().contains("the migration is complete"));
     drop(raft_port);
     nodes[0].kill();
 

@@ -22,13 +22,16 @@ fn a_node_without_settings_serves_this_machine_and_gets_logins_by_one_command() 
         (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     };
     node.process = Some(Process(command(&["--port", &node.port.to_string()]).stdout(log).spawn().unwrap()));
-    let url = format!("the console is at http://127.0.0.1:{}/nacos/ (for this machine alone)", node.port);
+    let url = format!("the console is at http://127.0.0.1:{}/nacos/ (reachable only from this machine)", node.port);
     node.until("it prints its URL", |node| node.is_ready() && node.log().contains(&url));
     assert!(std::net::TcpStream::connect(("127.0.0.2", node.port)).is_err());
     assert_eq!(run(&["--health"]).0, 0);
     let (code, said) = run(&["status"]);
-    assert!(code == 0 && said.contains("responds as Nacos 2.3.2") && said.contains("Authentication:  off"), "{said}");
-    assert!(said.contains(&format!("127.0.0.1:{}: up, Tandem, as Nacos 2.3.2", node.port)), "{said}");
+    assert!(
+        code == 0 && said.contains("emulates the API of Nacos 2.3.2") && said.contains("Authentication:  off"),
+        "{said}"
+    );
+    assert!(said.contains(&format!("127.0.0.1:{}: up, Tandem, emulating Nacos 2.3.2", node.port)), "{said}");
 
     let _client = Sdk::connect(&Api { node: &node, token: String::new() }, "shop");
     node.write("POST /v1/ns/instance", "serviceName=web&ip=10.0.0.9&port=80");
@@ -42,7 +45,7 @@ fn a_node_without_settings_serves_this_machine_and_gets_logins_by_one_command() 
     let login = |password: &str| node.send("POST /v1/auth/login", &format!("username=nacos&password={password}")).0;
     assert_eq!((code, login(password), login("nacos")), (0, 200, 403));
     assert!(run(&["status"]).1.contains("Authentication:  on"));
-    assert_eq!(run(&["enable-auth"]), (0, "Authentication is on already.\n".to_owned()));
+    assert_eq!(run(&["enable-auth"]), (0, "Authentication is already enabled.\n".to_owned()));
 }
 
 #[test]
@@ -52,7 +55,7 @@ fn clients_that_log_in_already_are_not_locked_out() {
         "conf/application.properties",
         format!("nacos.core.auth.plugin.nacos.token.secret.key={KEY}\nnacos.core.auth.enabled=false"),
     );
-    node.until("it has the key", |node| node.log().contains("the settings were read again"));
+    node.until("it has the key", |node| node.log().contains("the settings were reloaded"));
     let user = Api { node: &node, token: String::new() }.add_user("shop", &[":*:*"]);
     let client = Sdk::connect(&user, "shop");
     client.subscribe("public", "web");
@@ -60,7 +63,7 @@ fn clients_that_log_in_already_are_not_locked_out() {
     node.until("it needs a login", |node| node.read("app").0 == 403);
     client.subscribe("public", "cart");
     let (code, said) = standalone_with(vec!["-Dnacos.core.auth.enabled=false".to_owned()]).tool(&["enable-auth"]);
-    assert!(code == 2 && said.contains("wins over every file"), "{said}");
+    assert!(code == 2 && said.contains("overrides every file"), "{said}");
 }
 
 #[test]

@@ -91,7 +91,8 @@ fn a_wrong_release_changes_nothing_and_says_why() {
     let admin = Api::admin(&node);
     (0..10).for_each(|number| released(&admin, &format!("n{number}"), "a=b", 0, "gray"));
     let before = listed(&admin);
-    for (name, rule, part) in [("n0", "a!=b", "is no term"), ("beta", "a=b", "belong to"), ("n10", "a=b", "at most 10")]
+    for (name, rule, part) in
+        [("n0", "a!=b", "is not a valid term"), ("beta", "a=b", "belong to"), ("n10", "a=b", "at most 10")]
     {
         let (status, said) = release(&admin, name, rule, 0, "other");
         assert!(status == 400 && said.contains(part), "{said}");

@@ -137,7 +137,7 @@ fn when_all_disks_are_full_all_members_stay_ready_and_discover() {
         node.limit_files(files(&node.data().join("database")).values().map(|it| it.len() as u64).max());
     }
     nodes[0].try_publish("other", "too much");
-    nodes.iter().for_each(|node| shows(node, "storage", "applies no changes"));
+    nodes.iter().for_each(|node| shows(node, "storage", "cannot apply changes"));
     // Longer than a member takes to shed its clients.
     std::thread::sleep(std::time::Duration::from_secs(7));
     for node in &nodes {

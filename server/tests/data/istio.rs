@@ -164,7 +164,7 @@ fn with_tls_only_clients_with_a_certificate_of_the_issuer_are_served() {
         assert!(Istiod::connect(port, tls).is_err());
     }
     let half = Node::with(&["-Dnacos.istio.mcp.server.enabled=true", &flags[2]]).refusal().unwrap();
-    assert!(half.contains("needs certificate and private-key"), "{half}");
+    assert!(half.contains("needs both certificate and private-key"), "{half}");
 }
 
 #[test]

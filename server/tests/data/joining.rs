@@ -81,7 +81,7 @@ fn a_node_knows_its_host_name_in_the_member_list() {
 
     let [node, ..] = &mut nodes;
     node.save("conf/cluster.conf", format!("{list}127.0.0.1:{}\n", node.port));
-    assert!(node.refusal().unwrap().contains("names this node twice"));
+    assert!(node.refusal().unwrap().contains("contains this node twice"));
     node.save("conf/cluster.conf", list.replace("localhost", "127.0.0.1"));
-    assert!(node.refusal().unwrap().contains("so they would disagree about the members"));
+    assert!(node.refusal().unwrap().contains("so the nodes would disagree about the members"));
 }

@@ -95,7 +95,7 @@ fn tokens_end_when_the_directory_loses_their_user_and_stay_void() {
     let reads = |node: &Node, token: &str| Api { node, token: token.to_owned() }.read("", "app").is_some();
 
     slapd.stop();
-    node.until("a search has failed", |node| node.log().contains("not compared with the LDAP directory"));
+    node.until("a search has failed", |node| node.log().contains("cannot be checked against the LDAP directory"));
     assert!(reads(&node, &ann) && reads(&node, &bob));
 
     slapd.restart_with(|users| users.replace("uid=ann,", "uid=amy,").replace("uid: ann", "uid: amy"));
@@ -118,19 +118,19 @@ fn check_tries_the_directory_and_names_the_cause() {
     let second = &*format!("{LDAP}url=ldap://127.0.0.1:9 ldap://127.0.0.1:{}", slapd.ports[0]);
     let starttls = "-Dtandem.auth.ldap.starttls=true";
     for (more, code, part) in [
-        (&[][..], 0, "gets passwords without TLS"),
+        (&[][..], 0, "receives passwords without TLS"),
         (&[tls, ca], 0, "can be used\n"),
         (&[starttls, ca], 0, "can be used\n"),
         (&[tls, "-Dtandem.auth.ldap.verify=false"], 0, "is not verified"),
         (&[second], 0, "no connection"),
-        (&[tls], 2, "name its issuer in tandem.auth.ldap.ca"),
-        (&[starttls], 2, "name its issuer in tandem.auth.ldap.ca"),
+        (&[tls], 2, "set tandem.auth.ldap.ca to the certificate's issuer"),
+        (&[starttls], 2, "set tandem.auth.ldap.ca to the certificate's issuer"),
         (&[ca], 2, "has no TLS"),
-        (&["-Dnacos.core.auth.ldap.password=wrong"], 2, "is rejected"),
+        (&["-Dnacos.core.auth.ldap.password=wrong"], 2, "rejected the account"),
         (&["-Dnacos.core.auth.ldap.basedc=ou=nobody,dc=example,dc=org"], 2, "check nacos.core.auth.ldap.basedc"),
-        (&["-Dnacos.core.auth.ldap.basedc=ou=elsewhere,dc=example,dc=org"], 2, "is at another server"),
+        (&["-Dnacos.core.auth.ldap.basedc=ou=elsewhere,dc=example,dc=org"], 2, "is stored on another server"),
         (&["-Dnacos.core.auth.ldap.filter.prefix=sAMAccountName"], 2, "check nacos.core.auth.ldap.filter.prefix"),
-        (&["-Dtandem.auth.ldap.roles=dev:cn=none,dc=example,dc=org"], 2, "sees no group"),
+        (&["-Dtandem.auth.ldap.roles=dev:cn=none,dc=example,dc=org"], 2, "cannot find the group"),
     ] {
         let mut node = Node { flags: flags(&slapd, more), ..Node::new() };
         let (found, said) = node.tool(&["check", "--mode", "standalone", "--ip", "127.0.0.1"]);

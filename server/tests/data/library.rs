@@ -165,7 +165,7 @@ fn a_refused_upload_leaves_nothing() {
     let main = |matter: &str| format!("---\n{matter}\n---\nBody");
     let (good, large) = (main("name: a\ndescription: b"), vec![0; 8 << 20]);
     for (main, other, cause) in [
-        (&good, ("../outside", LOGO), "not plainly below"),
+        (&good, ("../outside", LOGO), "stays inside the archive"),
         (&good, ("large", &large), "7 MiB"),
         (&main("name: ../a\ndescription: b"), ("logo", LOGO), "a name has"),
         (&main("name: a\ndescription: b\nversion: 1+x"), ("logo", LOGO), "a version has"),

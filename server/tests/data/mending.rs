@@ -146,7 +146,7 @@ fn a_member_that_differs_reloads_from_the_leader(kind: &Kind) {
     let (meta, _) = archive.load().unwrap().unwrap();
     archive.save(&meta, &[name], |to| fs::write(to.join(name), former)).unwrap();
     nodes[2].start().until_stored("second", "newer");
-    assert!(nodes[2].log().contains("differs from that of"), "{}", nodes[2].log());
+    assert!(nodes[2].log().contains("differs from the state of"), "{}", nodes[2].log());
     assert_eq!(nodes.each_ref().map(|node| repairs(node, "replica")), [Some(0.0), Some(0.0), Some(1.0)]);
     nodes[2].until("they agree", |node| node.metric("tandem_storage_checks_total{result=\"equal\"}") >= Some(1.0));
 }

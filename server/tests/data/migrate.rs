@@ -32,8 +32,8 @@ fn a_migration_can_be_rehearsed_and_repeated() {
     let says = |(code, said): (i32, String), expected: i32, part: &str| {
         assert!(code == expected && said.contains(part), "{said}")
     };
-    says(migrate(&[], ""), 2, "name an administrator with --user");
-    says(migrate(&["--user", "nacos"], "wrong"), 2, "login is refused");
+    says(migrate(&[], ""), 2, "specify an administrator with --user");
+    says(migrate(&["--user", "nacos"], "wrong"), 2, "refused the login");
     says(migrate(&["--user", "nacos", "--dry-run"], "of-the-source"), 0, "Dry run");
     assert_eq!(target.read("app0").0, 404);
 
@@ -55,12 +55,12 @@ fn a_migration_can_be_rehearsed_and_repeated() {
     target.publish("app0", "changed");
     target.publish("own", "stays");
     let kept = migrate(&["--user", "nacos"], "of-the-source");
-    says(kept, 1, r#"not copied: configuration "public/G/app0": content: that of the target may be newer"#);
+    says(kept, 1, r#"not copied: configuration "public/G/app0": content: the version on the target may be newer"#);
     assert_eq!(target.read("app0").1, "changed");
     let again = migrate(&["--user", "nacos", "--overwrite"], "of-the-source");
     for part in [
         r#"replaced: configuration "public/G/app0": content"#,
-        r#"only at the target: configuration "public/G/own""#,
+        r#"only on the target: configuration "public/G/own""#,
         r#""zoe0""#,
     ] {
         says(again.clone(), 1, part);
@@ -87,7 +87,7 @@ fn a_second_run_follows_the_source_and_names_what_is_gone_there() {
     source.write("DELETE /v1/ns/instance", instance);
     let (code, said) = migrate();
     assert!(
-        code == 1 && said.contains("1 different") && said.contains("only at the target: persistent instance"),
+        code == 1 && said.contains("1 different") && said.contains("only on the target: persistent instance"),
         "{said}"
     );
     assert_eq!(target.read("app").1, "3");
@@ -115,7 +115,7 @@ fn a_second_run_undoes_no_write_at_the_target() {
     ["both", "followed"].iter().for_each(|name| source.publish(name, "of-the-source"));
     source.write("POST /v1/ns/instance", &format!("{}&weight=3", instance(2)));
     let (code, said) = migrate(&[]);
-    assert_eq!((code, said.matches("it was deleted at the target").count()), (1, 3), "{said}");
+    assert_eq!((code, said.matches("it was deleted on the target").count()), (1, 3), "{said}");
     assert_eq!([target.read("both").1, target.read("followed").1], ["of-the-target", "of-the-source"]);
     assert_eq!(target.read("deleted").0, 404);
     assert!(!listed(1).contains("weight") && listed(2).contains(r#""weight":3"#), "{said}");

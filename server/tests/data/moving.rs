@@ -57,7 +57,9 @@ fn a_node_with_outdated_voters_advises_no_recovery_while_a_member_leads() {
     ([waiting.port], waiting.address) = (ports(), "127.0.0.2");
     let list = format!("127.0.0.1:{}\n127.0.0.1:{}\n", first.port, waiting.port);
     std::fs::write(waiting.home.path().join("conf/cluster.conf"), list).unwrap();
-    waiting.start().until("it has asked often", |node| node.log().matches("not added to the group yet").count() > 4);
+    waiting.start().until("it has asked often", |node| {
+        node.log().matches("a member could not be added to the Raft group yet").count() > 4
+    });
     assert!(!waiting.log().contains("tandem-server recover"), "{}", waiting.log());
     drop((first, second));
     waiting.until("it says why it is not ready", |node| node.log().contains("tandem-server recover"));
@@ -93,7 +95,7 @@ fn a_time_on_mysql_leaves_the_embedded_database_alone() {
     node.snapshot();
     node.publish("after", "a snapshot");
     node.flags = on_mysql(&server, "nacos");
-    node.start().until("it warns", |node| node.is_ready() && node.log().contains("kept and not served"));
+    node.start().until("it warns", |node| node.is_ready() && node.log().contains("kept but not served"));
     node.publish("mysql", "there");
     for number in 0..3 {
         node.write("POST /v1/ns/service", &format!("serviceName=s{number}"));

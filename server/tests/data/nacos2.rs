@@ -129,14 +129,14 @@ fn a_stopped_member_is_inspected_repaired_recovered_and_restored() {
     let file = nodes[0].home.path().join("backup");
     for command in [&["inspect"][..], &["recover"]] {
         let (code, said) = nodes[0].tool(command);
-        assert!(code == 2 && said.contains("a node runs in"), "{command:?}: {said}");
+        assert!(code == 2 && said.contains("a node is running in"), "{command:?}: {said}");
     }
     nodes[0].kill();
     let said = nodes[0].run(&["inspect"]);
     assert!(said.contains("Group naming_instance_metadata") && said.contains(" 2 persistent instances"), "{said}");
     assert!(!said.contains("0 configurations") && said.contains("in the database server"), "{said}");
     let said = nodes[0].run(&["backup", text(&file), "-Dnacos.core.auth.plugin.nacos.token.expire.seconds=18000"]);
-    assert!(said.contains(" 1 configurations") && !said.contains("responds as Nacos 1.4"), "{said}");
+    assert!(said.contains(" 1 configurations") && !said.contains("emulates the API of Nacos 1.4"), "{said}");
 
     let logs = std::fs::read_dir(nodes[0].data().join("protocol/tandem/naming_persistent_service_v2/log")).unwrap();
     let log = logs.map(|it| it.unwrap().path()).max_by_key(|it| it.metadata().unwrap().len()).unwrap();
@@ -275,7 +275,7 @@ fn instances_stay_while_the_members_change_their_protocol_back_and_forth() {
         nodes[2].start().until_ready();
         for node in &nodes[..2] {
             node.until(protocol, |node| {
-                node.log().rsplit_once("replicate instances by ").unwrap().1.starts_with(protocol)
+                node.log().rsplit_once("replicate instances with ").unwrap().1.starts_with(protocol)
             });
         }
         until_listed(&nodes, "web", &format!("{wanted}8080*1.0"));
@@ -295,7 +295,7 @@ fn a_node_that_cannot_be_a_member_says_why() {
     let mut nodes = [Node::new(), second, third];
     for (node, more, why) in [
         (Node::new(), None, "needs the database server of that cluster"),
-        (with_data, Some(""), "has the persistent data of another cluster"),
+        (with_data, Some(""), "contains persistent data that does not belong to"),
         (Node::new(), Some("-Dtandem.compat=1.4"), "2.0 or later in a cluster of Nacos 2.x"),
     ] {
         nodes[0] = node;

@@ -110,6 +110,6 @@ fn a_node_without_room_for_a_subscriber_names_the_setting() {
     };
     assert!((30..40).contains(&(0..100).take_while(is_pushed).count()));
     let warning =
-        "subscriptions are refused: one address has three quarters of the limit; raise tandem.max-subscription-memory";
+        "subscriptions are refused: one address uses three quarters of the limit; raise tandem.max-subscription-memory";
     node.until("it warns", |node| node.log().contains(warning));
 }

@@ -79,7 +79,7 @@ fn the_header_of_members_opens_nothing_in_plain_text_once_it_is_required() {
 fn settings_that_cannot_work_are_named_at_the_start() {
     let partial = tls("required", "member", "ca")[..2].to_vec();
     for (flags, named) in [
-        (tls("required", "stranger", "ca"), "does not accept it"),
+        (tls("required", "stranger", "ca"), "does not accept the certificate"),
         (tls("required", "absent", "ca"), "absent.key"),
         (tls("on", "member", "ca"), "off, optional or required"),
         (partial, "tandem.peer.tls.ca is not set"),

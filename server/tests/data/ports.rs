@@ -100,9 +100,9 @@ fn examine(runtime: &Runtime, case @ Case(logins, http, grpc): Case) -> bool {
     while node.exit_code().is_none() && !is_ready(&node) {}
     if let Some(code) = node.exit_code() {
         let said = node.log();
-        assert!(code == 2 && said.contains("nothing says") && said.contains("add "), "{case:?}: {said}");
+        assert!(code == 2 && said.contains("is not configured") && said.contains("add "), "{case:?}: {said}");
         let checked = node.tool(&["check", "--mode=standalone", "--address=0.0.0.0"]);
-        assert!(checked.0 == 2 && checked.1.contains("nothing says"), "{case:?}: {checked:?}");
+        assert!(checked.0 == 2 && checked.1.contains("is not configured"), "{case:?}: {checked:?}");
         return false;
     }
 

@@ -188,7 +188,7 @@ fn a_node_starts_on_a_read_only_server_and_writes_when_it_can() {
     set_read_only(true);
     node.start().until_serves("app", "old");
     let (status, said) = node.try_publish("app", "new");
-    assert!(status == 500 && said.contains("read-only") && node.log().contains("no database takes writes"), "{said}");
+    assert!(status == 500 && said.contains("read-only") && node.log().contains("no database accepts writes"), "{said}");
     set_read_only(false);
     node.publish("app", "new");
     assert_eq!(node.read("app").1, "new");

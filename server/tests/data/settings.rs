@@ -3,7 +3,7 @@
 use tandem_test_support::mariadb::MariaDb;
 
 use super::moving::on_mysql;
-use super::node::{KEY, Node, list_members, standalone, standalone_with, start_cluster, text};
+use super::node::{KEY, Node, list_members, standalone, standalone_with, start_cluster, text, tool};
 
 const FILE: &str = "conf/application.properties";
 
@@ -11,9 +11,9 @@ const FILE: &str = "conf/application.properties";
 fn authentication_follows_the_file_of_a_running_node() {
     let node = standalone();
     let change = |text: &str, said: &str| {
-        let before = node.log().matches("the settings were read again").count();
+        let before = node.log().matches("the settings were reloaded").count();
         node.save(FILE, text);
-        node.until(said, |node| node.log().matches("the settings were read again").count() > before);
+        node.until(said, |node| node.log().matches("the settings were reloaded").count() > before);
         assert!(node.log().contains(said), "{}", node.log());
     };
     let is_open = |is: bool| node.until("the change counts", |node| (node.try_publish("app", "x").0 == 200) == is);
@@ -34,7 +34,7 @@ fn authentication_follows_the_file_of_a_running_node() {
     let login: serde_json::Value = serde_json::from_str(&node.send("POST /v1/auth/login", &form).1).unwrap();
     let with_token = format!("x&accessToken={}", login["accessToken"].as_str().unwrap());
     assert_eq!(node.try_publish("app", &with_token).0, 200);
-    change("", "authentication stays on");
+    change("", "authentication stays enabled");
     assert_eq!(node.try_publish("app", "x").0, 403);
 }
 
@@ -122,4 +122,14 @@ fn a_home_of_nacos_points_to_migrate_and_check_shows_the_sources() {
     }
     node.start().until_ready();
     assert!(node.log().contains("tandem-server migrate"), "{}", node.log());
+}
+
+#[test]
+fn check_refuses_a_home_directory_that_does_not_exist() {
+    let node = Node::new();
+    let misspelt = node.home.path().join("nacso");
+    let (code, said) = tool(&["check", "--home", text(&misspelt)], &[]);
+    assert_eq!(code, 2, "{said}");
+    assert!(said.contains("nacso does not exist"), "{said}");
+    assert!(!misspelt.exists());
 }

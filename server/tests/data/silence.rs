@@ -56,7 +56,7 @@ fn a_node_that_other_hosts_must_reach_asks_about_logins() {
         assert_eq!(checked(flags, &[variables, &[("NACOS_AUTH_ENABLE", "false")]].concat()).0, 0, "{flags:?}");
     }
     let (code, said) = checked(&[], &[image, ("MODE", "standalone"), token, ("TANDEM_COMPAT", "3.1")]);
-    assert!(code == 0 && said.contains("on for operators") && !said.contains("server.address"), "{said}");
+    assert!(code == 0 && said.contains("on for the admin API") && !said.contains("server.address"), "{said}");
     for flags in [&[][..], &["--members=127.0.0.1:1,localhost:2", "--port=1"]] {
         let (code, said) = checked(flags, &[]);
         assert!(code == 0 && said.contains("server.address = 127.0.0.1"), "{said}");
@@ -67,7 +67,7 @@ fn a_node_that_other_hosts_must_reach_asks_about_logins() {
 fn a_home_remembers_that_it_had_authentication() {
     let mut node = closed_node(&[]);
     node.flags.clear();
-    assert!(node.refusal().unwrap().contains("they had to at the last start"));
+    assert!(node.refusal().unwrap().contains("it was enabled at the last start"));
     node.flags.push("-Dnacos.core.auth.enabled=false".to_owned());
     assert_eq!(node.refusal(), None);
     node.flags.clear();

@@ -58,7 +58,7 @@ const DIFFERENT: &[(&str, u16, &str)] = &[
     (
         "import-bad-meta",
         200,
-        r#"{"code":100002,"message":"导入的元数据非法","data":{"succCount":0,"unrecognizedCount":1,"unrecognizedData":[{"itemName":".meta.yml","reason":"line 1: it is no GROUP.DATA~ID.app=NAME"}]}}"#,
+        r#"{"code":100002,"message":"导入的元数据非法","data":{"succCount":0,"unrecognizedCount":1,"unrecognizedData":[{"itemName":".meta.yml","reason":"line 1: expected GROUP.DATA~ID.app=NAME"}]}}"#,
     ),
 ];
 

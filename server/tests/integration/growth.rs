@@ -54,8 +54,8 @@ fn refused(home: &Path, port: u16) -> Output {
 fn an_unusable_member_list_is_no_cluster_of_one() {
     let [port] = ports();
     for (text, reason) in [
-        ("", "names no member"),
-        ("# 127.0.0.1:8848\n", "names no member"),
+        ("", "lists no member"),
+        ("# 127.0.0.1:8848\n", "lists no member"),
         ("127.0.0.1:1\n127.0.0.1;8849\n", "line 2: The IPv4 address(\"127.0.0.1;8849\") is incorrect."),
         ("127.0.0.1:x\n", "line 1: For input string: \"x\""),
     ] {
@@ -240,7 +240,7 @@ fn two_histories_are_refused_in_words_and_none_is_lost() {
     until("a node says what is wrong", || {
         homes.iter().any(|home| {
             let log = std::fs::read_to_string(home.join("log")).unwrap();
-            log.contains("this node has persistent data of its own") && log.contains("move data/protocol/raft")
+            log.contains("this node has its own persistent data") && log.contains("move data/protocol/raft")
         })
     });
     let [first, second] = nodes;

@@ -25,7 +25,7 @@ impl SyntaxError {
     }
 
     pub(crate) fn nul(line: usize) -> Self {
-        let what = "it has NUL bytes, as UTF-16 without a byte order mark has: save the file as UTF-8";
+        let what = "it contains NUL bytes, so it may be UTF-16 without a byte order mark: save the file as UTF-8";
         SyntaxError { line, what: what.to_owned() }
     }
 }

@@ -26,7 +26,11 @@ impl Mixed {
             ("-Dnacos.core.auth.enabled=false", 2, "would serve its data to anybody"),
             (&other_key, 2, "has another signing key"),
             ("-Dnacos.core.auth.server.identity.value=other", 2, "rejects the identity"),
-            (&format!("-D{url}&serverTimezone=UTC"), of_zone, "dates rows at +08:00, and this node at +00:00"),
+            (
+                &format!("-D{url}&serverTimezone=UTC"),
+                of_zone,
+                "writes timestamps in the time zone +08:00, but this node uses +00:00",
+            ),
         ] {
             let (exit, said) = check(flag);
             assert!(exit == code && said.contains(why), "{flag}: {exit}\n{said}");

@@ -109,9 +109,10 @@ impl Registries<'_> {
             let known = change.read::<Summary>(&encoded(name)).await?;
             let stored = change.read::<Detail>(&card_id(name, version)).await?;
             if stored.as_ref().is_some_and(|it| it.card.profile.name != name) {
-                return Err(
-                    CONFLICT.because("name and version together are those of another agent: choose another version")
-                );
+                return Err(CONFLICT.because(
+                    "this name and version collide with the name and version of another agent: choose another \
+                         version",
+                ));
             }
             let is_listed = known.as_ref().is_some_and(|known| known.has_version(version));
             match (intent, &known) {

@@ -24,7 +24,8 @@ impl Registries<'_> {
         let has_sign = name.contains(|it: char| it.is_control() || matches!(it, '/' | '\\' | '*' | ':'));
         if has_sign || name.starts_with('.') || name.trim() != name || name.chars().count() > NAME_CHARS_MAX {
             return Err(INVALID.because(format!(
-                "a name has at most {NAME_CHARS_MAX} characters, no / \\ * or colon, no dot at its start, and no blank at its ends"
+                "a name has at most {NAME_CHARS_MAX} characters, contains no / \\ * or colon, does not start with a \
+                 dot, and does not start or end with a space"
             )));
         }
         self.permit(name, action)

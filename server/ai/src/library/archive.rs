@@ -38,7 +38,7 @@ impl From<Vec<u8>> for Unpacked {
 pub(super) type Files = BTreeMap<String, Unpacked>;
 
 fn unreadable(error: impl std::fmt::Display) -> AiError {
-    INVALID.because(format!("the file is no readable zip archive: {error}"))
+    INVALID.because(format!("the file is not a readable zip archive: {error}"))
 }
 
 fn too_large() -> AiError {
@@ -54,7 +54,9 @@ fn checked(path: &str) -> Result<String> {
     }
     match !parts.is_empty() && parts.iter().all(is_safe) {
         true => Ok(parts.join("/")),
-        false => Err(INVALID.because(format!("the path {path:?} in the archive is not plainly below its folder"))),
+        false => Err(INVALID.because(format!(
+            "the path {path:?} in the archive must be a relative path that stays inside the archive"
+        ))),
     }
 }
 

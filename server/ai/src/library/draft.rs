@@ -47,9 +47,8 @@ impl Entry {
                 return Err(CONFLICT.because(format!("{name} has the draft {present}: submit, overwrite or delete it")));
             }
             (Intent::Update, Some(present)) if !draft.version.is_empty() && draft.version != present => {
-                return Err(
-                    CONFLICT.because(format!("the draft of {name} is {present}, and no other version can change"))
-                );
+                return Err(CONFLICT
+                    .because(format!("only the draft of {name} can be changed, and the draft is version {present}")));
             }
             (Intent::Update, None) => return Err(NOT_FOUND.because(format!("{name} has no draft"))),
             (Intent::Replace, None) => return Err(CONFLICT.because(format!("{name} has no draft to overwrite"))),
@@ -77,10 +76,12 @@ impl Entry {
         }
         check_word("version", version)?;
         if is_taken(version) {
-            return Err(CONFLICT.because(format!("{} has the version {version} already", self.name)));
+            return Err(CONFLICT.because(format!("{} already has the version {version}", self.name)));
         }
         if counts_in_files && version_in_files != version {
-            let why = format!("the request names the version {version}, but the archive has {version_in_files}");
+            let why = format!(
+                "the request specifies the version {version}, but the archive contains the version {version_in_files}"
+            );
             return Err(INVALID.because(why));
         }
         Ok(Some(version))

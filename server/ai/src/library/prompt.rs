@@ -34,7 +34,8 @@ impl PromptFields<'_> {
             template.clone_into(&mut content.text);
         }
         if content.text.trim().is_empty() {
-            return Err(MISSING.because("the prompt has no text: name a template, or the version that it is based on"));
+            return Err(MISSING
+                .because("the prompt has no text: specify a template, or the version that the prompt is based on"));
         }
         if let Some(variables) = self.variables {
             content.variables = checked_variables(variables)?;

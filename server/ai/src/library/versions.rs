@@ -74,7 +74,9 @@ impl Entry {
             Some(Rank::Counted(count)) => count.checked_add(1).map(|count| format!("v{count}")),
             Some(Rank::Text(_)) | None => Some("0.0.1".to_owned()),
         };
-        next.ok_or_else(|| INVALID.because("no number follows the highest: name the version"))
+        next.ok_or_else(|| {
+            INVALID.because("the next version number cannot be derived from the highest version: specify the version")
+        })
     }
 
     /// Gives the label `latest` to the highest online version, or removes the label if there is none.

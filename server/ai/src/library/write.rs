@@ -130,7 +130,9 @@ impl Registries<'_> {
         loop {
             let former = change.read::<Entry>(&id).await?.unwrap_or_else(|| Entry::new(kind, name, source));
             if former.name != name {
-                return Err(CONFLICT.because(format!("the name {name} has the same hash as that of another entry")));
+                return Err(CONFLICT.because(format!(
+                    "the name {name} has the same hash as the name of another entry: choose another name"
+                )));
             }
             let mut entry = Entry { updated_ms: source.now_ms, ..former.clone() };
             let planned = self.plan_write(write, &mut entry, &mut change, source).await;
@@ -176,7 +178,7 @@ impl Registries<'_> {
         let _turn = self.large_contents.upload_turn.lock().await;
         let mut package = tasks::wait(|| Package::unpack(kind, upload.zip))?;
         if !upload.name.is_empty() && upload.name != package.draft.name {
-            return Err(INVALID.because(format!("the archive has another {} than the request names", kind.word())));
+            return Err(INVALID.because(format!("the {} in the archive differs from the request", kind.word())));
         }
         upload.version.clone_into(&mut package.draft.version);
         upload.message.clone_into(&mut package.draft.message);

@@ -56,9 +56,11 @@ impl Read {
         }
         match jackson::read_bytes::<Answer>(body) {
             Ok(Answer { code: 0 | 200, data: Some(list) }) => Read::List(list),
-            Ok(Answer { code: 0 | 200, data: None }) => Read::Garbled("it holds no data".to_owned()),
+            Ok(Answer { code: 0 | 200, data: None }) => Read::Garbled("the response contains no data".to_owned()),
             Ok(Answer { code, .. }) => Read::NoList(u16::try_from(code).unwrap_or(u16::MAX)),
-            Err(error) => Read::Garbled(format!("it is not {{\"code\":200,\"data\":\"LIST\"}}: {error}")),
+            Err(error) => Read::Garbled(format!(
+                "the response does not have the form {{\"code\":200,\"data\":\"LIST\"}}: {error}"
+            )),
         }
     }
 }
@@ -84,7 +86,7 @@ impl Poll {
             }
         }
         anyhow::bail!(
-            "the address server {} gave no member list in {} attempts: {last}",
+            "the address server {} returned no member list in {} attempts: {last}",
             self.server.url,
             self.server.attempts
         )
@@ -98,7 +100,7 @@ impl Poll {
                 Ok(()) => self.failures = 0,
                 Err(error) => {
                     self.count_failure();
-                    error!(url = self.server.url, "the present member list stays: {error}");
+                    error!(url = self.server.url, "this node keeps its current member list: {error}");
                 }
             }
         }
@@ -113,11 +115,11 @@ impl Poll {
             Read::List(list) => {
                 let entries = conf_syntax::parse(&list).map_err(|error| error.to_string())?;
                 match entries.is_empty() {
-                    true => Err("it names no member".to_owned()),
+                    true => Err("the response lists no member".to_owned()),
                     false => self.target.take(&entries).await.map_err(|error| error.to_string()),
                 }
             }
-            Read::NoList(code) => Err(format!("it answers {code}")),
+            Read::NoList(code) => Err(format!("it responded with {code}")),
             Read::Garbled(what) => Err(what),
         }
     }

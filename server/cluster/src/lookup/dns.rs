@@ -101,8 +101,8 @@ impl Search {
         if proved.is_none() && self.warning.is_due() {
             warn!(
                 %place,
-                "the server at an address of {NAMES} is no member: it has another secret or no {NAMES}, its clock \
-                 differs by more than {VALID_SECONDS} s, or there is NAT between the nodes"
+                "the server at an address of {NAMES} is not a member. It has another secret, it does not set \
+                 {NAMES}, its clock differs by more than {VALID_SECONDS} s, or there is NAT between the nodes"
             );
         }
         proved.map(|(_, places)| places).unwrap_or_default()

@@ -80,7 +80,8 @@ impl FileLookup {
             return;
         }
         if let Err(error) = super::write(&self.target.path, &text) {
-            warn!(path = %self.target.path.display(), %error, "cannot write NACOS_SERVERS; they are used without");
+            warn!(path = %self.target.path.display(), %error, "cannot write the members of NACOS_SERVERS to the \
+                member list file; this node uses them anyway");
             self.list = Some(servers.join(","));
         }
     }
@@ -107,7 +108,10 @@ impl FileLookup {
             Ok(watcher)
         });
         let watcher = watcher
-            .inspect_err(|error| warn!(%error, directory = %directory.display(), "not watched, only looked at"))
+            .inspect_err(|error| {
+                warn!(%error, directory = %directory.display(), "the member list file cannot be \
+                watched, so this node polls it")
+            })
             .ok();
         Watch { changed, _watcher: watcher }
     }
@@ -155,12 +159,12 @@ impl FileLookup {
         match taken {
             Ok(()) => {
                 if self.complaint.take().is_some() {
-                    info!(path = %self.target.path.display(), "the member list is good again");
+                    info!(path = %self.target.path.display(), "the member list is valid again");
                 }
             }
             Err(complaint) => {
                 if self.complaint.as_ref() != Some(&complaint) {
-                    error!("the present member list stays: {complaint}");
+                    error!("this node keeps its current member list: {complaint}");
                     self.complaint = Some(complaint);
                 }
             }
@@ -188,7 +192,7 @@ impl FileLookup {
             (Text::Missing, None) => return Err(format!("{path} does not exist")),
         };
         match entries.is_empty() {
-            true => Err(format!("{path} names no member: write one host:port per line, this node's own included")),
+            true => Err(format!("{path} lists no member: write one host:port per line, and include this node")),
             false => Ok(entries),
         }
     }

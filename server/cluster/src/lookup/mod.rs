@@ -64,9 +64,9 @@ pub fn take_listed_name(settings: &mut Settings) {
     }
     if let Some((name, _)) = own_aliases(settings).first().and_then(|alias| alias.rsplit_once(':')) {
         let former = std::mem::replace(&mut settings.ip, name.to_owned());
-        settings
-            .notes
-            .push(Note::Warning(format!("this node goes by {name}, as the member list calls it, and not by {former}")));
+        settings.notes.push(Note::Warning(format!(
+            "this node uses the address {name} from the member list, instead of {former}"
+        )));
     }
 }
 

@@ -58,7 +58,7 @@ impl Members {
         }
         if self.owns_by_address.send_if_modified(|it| std::mem::replace(it, !all_stream) == all_stream) {
             let protocol = if all_stream { "Tandem's own protocol" } else { "the protocol of Nacos 2.x" };
-            tracing::info!("the members replicate instances by {protocol} from now on");
+            tracing::info!("the members now replicate instances with {protocol}");
         }
     }
 }

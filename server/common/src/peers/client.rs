@@ -306,7 +306,7 @@ impl PeerClient {
         };
         let (status, body) = timeout(limit, answer).await.map_err(|_| PeerError::Timeout)??;
         read_json(&successful(status, body)?)
-            .map_err(|error| PeerError::Transport(format!("unreadable answer: {error}")))
+            .map_err(|error| PeerError::Transport(format!("unreadable response: {error}")))
     }
 
     /// Fetches the subscribers that a peer knows, `GET /service/subscribers?aggregation=false`. Official nodes omit the

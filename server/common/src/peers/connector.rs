@@ -62,7 +62,11 @@ impl Service<Uri> for Connector {
                     Err(error) => error,
                 };
                 if NO_HANDSHAKE.is_due() {
-                    let effect = if tls.is_required() { "it is not reached" } else { "it is called in plain text" };
+                    let effect = if tls.is_required() {
+                        "the member is unreachable"
+                    } else {
+                        "this node connects to the member without TLS"
+                    };
                     tracing::warn!(member = %uri, %error, "the TLS handshake with a member failed: {effect}");
                 }
                 if tls.is_required() {

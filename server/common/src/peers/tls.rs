@@ -109,9 +109,9 @@ fn configs(
         let as_client = of_clients.verify_client_cert(own, issuers, UnixTime::now());
         as_client.and_then(|_| of_servers.verify(own, issuers, UnixTime::now())).map_err(|error| {
             let authorities = authorities.path.display();
-            identity
-                .certificates
-                .unusable(format!("{authorities} does not accept it for a client and a server: {error}"))
+            identity.certificates.unusable(format!(
+                "{authorities} does not accept the certificate for both client and server use: {error}"
+            ))
         })?;
     }
     let build = || {
@@ -127,7 +127,9 @@ fn configs(
         (server.alpn_protocols, client.alpn_protocols) = (vec![ALPN.to_vec()], vec![ALPN.to_vec()]);
         Ok((Arc::new(server), Arc::new(client)))
     };
-    build().map_err(|error: rustls::Error| identity.certificates.unusable(format!("the key does not fit it: {error}")))
+    build().map_err(|error: rustls::Error| {
+        identity.certificates.unusable(format!("the private key does not match the certificate: {error}"))
+    })
 }
 
 /// Accepts the certificates of these authorities, whatever names they have.

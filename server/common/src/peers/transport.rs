@@ -37,13 +37,13 @@ pub enum PeerError {
     #[error("connection refused")]
     Refused,
     /// No connection in time.
-    #[error("no connection in time")]
+    #[error("the connection timed out")]
     ConnectTimeout,
     /// No answer in time.
-    #[error("no answer in time")]
+    #[error("the request timed out")]
     Timeout,
     /// An answer other than 2xx, with the beginning of its body.
-    #[error("answered {0}: {1}")]
+    #[error("responded with {0}: {1}")]
     Status(u16, String),
     /// Any other error of the connection.
     #[error("{0}")]
@@ -186,7 +186,7 @@ pub async fn read(body: AnswerBody) -> Result<Bytes, PeerError> {
         expect(irrefutable_let_patterns, reason = "only simulated answers are whole")
     )]
     let AnswerBody::Wire(mut body) = body else {
-        return Err(PeerError::Transport("an answer without a body".to_owned()));
+        return Err(PeerError::Transport("the response has no body".to_owned()));
     };
     // The length comes from the peer. Memory that nothing is written to costs nothing.
     let announced = body.size_hint().exact().and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or_default();
@@ -204,7 +204,7 @@ pub async fn read(body: AnswerBody) -> Result<Bytes, PeerError> {
 
 /// The error for an answer that is larger than [`ANSWER_BYTES_MAX`].
 pub fn too_large() -> PeerError {
-    PeerError::Transport(format!("the answer is larger than {ANSWER_BYTES_MAX} bytes"))
+    PeerError::Transport(format!("the response is larger than {ANSWER_BYTES_MAX} bytes"))
 }
 
 fn of_hyper(error: Error) -> PeerError {

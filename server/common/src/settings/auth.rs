@@ -26,7 +26,7 @@ pub(super) const ADMIN_ENABLED: [&str; 2] = ["nacos.core.auth.admin.enabled", "n
 pub const KEY: &str = "nacos.core.auth.default.token.secret.key";
 /// The key with the first password of the administrator.
 pub const PASSWORD: &str = "tandem.auth.password";
-const NEW_KEY: &str = "make a key with `openssl rand -base64 32` and set the same one at all members";
+const NEW_KEY: &str = "generate a key with `openssl rand -base64 32` and set the same key on all members";
 /// The beginnings of the keys in the official packages and examples, as text or in Base64. People lengthen them with digits.
 const EXAMPLE_KEYS: [&str; 2] = ["ThisIsMyCustomSecretKey0123456", "SecretKey01234567890123456789012"];
 /// Values of the identity in the official image, chart and examples.
@@ -116,9 +116,9 @@ impl AuthSettings {
         match self.open_side {
             _ if self.is_enabled => "on",
             _ if !self.is_admin_enabled => "off",
-            None => "on for operators, off for the API of clients",
+            None => "on for the admin API, off for the client API",
             Some(OperatorSide::Api) => "on for the console, off for all APIs",
-            Some(OperatorSide::Console) => "on for the APIs of operators, off for the console and the API of clients",
+            Some(OperatorSide::Console) => "on for the admin API, off for the console and the client API",
         }
     }
 
@@ -138,7 +138,7 @@ impl AuthSettings {
         if self.is_enabled {
             let line = Allowance::PublicKey.line(allowed);
             return Err(SettingsError(format!(
-                "{KEY} is that of the official examples, which everybody knows: {NEW_KEY}, or add {line}"
+                "{KEY} is the publicly known key from the Nacos examples: {NEW_KEY}, or add {line}"
             )));
         }
         self.key = SigningKey::random();
@@ -255,7 +255,7 @@ fn first_password(layers: &Layers, allowed: &[Allowance]) -> Result<Option<Strin
     if password.as_deref() == Some("nacos") && !allowed.contains(&Allowance::DefaultPassword) {
         let line = Allowance::DefaultPassword.line(allowed);
         return Err(SettingsError(format!(
-            "{PASSWORD} is the one that everybody knows: choose another, or add {line}"
+            "{PASSWORD} is the publicly known default password: choose another password, or add {line}"
         )));
     }
     Ok(password)
@@ -282,7 +282,7 @@ pub(super) fn has_secret_key(layers: &Layers) -> bool {
 fn key(layers: &Layers) -> Result<Result<SigningKey, &'static str>, SettingsError> {
     Ok(match layers.text(KEY)?.map(|text| SigningKey::parse(&text)) {
         None => Err("is not set"),
-        Some(None) => Err("is no Base64 of at least 32 bytes"),
+        Some(None) => Err("is not the Base64 encoding of at least 32 bytes"),
         Some(Some(key)) => Ok(key),
     })
 }
@@ -314,13 +314,15 @@ fn open_side(layers: &Layers) -> Result<Option<OperatorSide>, SettingsError> {
 pub(super) fn overruled(layers: &Layers) -> Result<Vec<Note>, SettingsError> {
     let is_enabled = is_enabled(layers)?;
     let keys = ADMIN_ENABLED.into_iter().filter(|key| is_enabled && layers.switch(key, true) == Ok(false));
-    Ok(keys.map(|key| Note::Ignored(key.to_owned(), "operators log in wherever clients do")).collect())
+    Ok(keys
+        .map(|key| Note::Ignored(key.to_owned(), "the admin API requires authentication whenever the client API does"))
+        .collect())
 }
 
 /// A remark on a key that operators would need, and that cannot be used.
 pub(super) fn warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
     let Err(wrong) = key(layers)? else { return Ok(None) };
-    let said = format!("{KEY} {wrong}, so tokens are valid only at this node and until it restarts: {NEW_KEY}");
+    let said = format!("{KEY} {wrong}, so tokens are valid only on this node and until it restarts: {NEW_KEY}");
     Ok(is_admin_enabled(layers)?.then_some(Note::Warning(said)))
 }
 
@@ -331,7 +333,8 @@ pub fn is_published(value: &str) -> bool {
 
 /// A remark on an identity that opens nothing.
 pub(super) fn identity_warning(layers: &Layers) -> Result<Option<Note>, SettingsError> {
-    let said = "nacos.core.auth.server.identity.value is a well-known default, so it gives its sender no rights here";
+    let said = "nacos.core.auth.server.identity.value is a well-known default, so this node grants no rights to callers \
+         that send it";
     Ok(identity(layers)?.filter(|(_, value)| is_published(value)).map(|_| Note::Warning(said.to_owned())))
 }
 
@@ -341,7 +344,7 @@ pub(super) fn identity(layers: &Layers) -> Result<Option<(String, String)>, Sett
     let value = layers.text(key)?;
     if value.as_ref().is_some_and(|text| http::HeaderValue::try_from(text).is_err()) {
         // Without the value, which is a secret.
-        return Err(SettingsError(format!("{key} must be the value of an HTTP header")));
+        return Err(SettingsError(format!("{key} must be a valid HTTP header value")));
     }
     Ok(name.zip(value))
 }
@@ -376,7 +379,7 @@ mod tests {
 
     #[test]
     fn logins_need_a_key_that_nobody_else_knows() {
-        for (key, wrong) in [("", "is not set"), ("c2hvcnQ=", "is no Base64 of at least 32 bytes")] {
+        for (key, wrong) in [("", "is not set"), ("c2hvcnQ=", "is not the Base64 encoding of at least 32 bytes")] {
             assert!(read_with(&[(KEY, key)]).is_ok(), "without logins {key} does no harm");
             let error = read_with(&[(KEY, key), (ENABLED, "true")]).unwrap_err().to_string();
             assert!(error.contains(wrong) && error.contains("openssl rand -base64 32"), "{error}");

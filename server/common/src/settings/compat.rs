@@ -49,7 +49,7 @@ pub(super) fn notes(layers: &Layers) -> Result<Vec<Note>, SettingsError> {
     let compat = read(layers)?;
     let of_apis = APIS.map(Api::key).into_iter().filter(|_| !compat.has(Behaviour::RetiredApis));
     let of_apis = of_apis.map(|key| (key, "all APIs are served unless tandem.compat is 3.0 or later"));
-    let of_check = (METADATA_KEY, "it needs the check of parameters, with tandem.compat 2.3 or later");
+    let of_check = (METADATA_KEY, "it applies only with parameter validation, and with tandem.compat 2.3 or later");
     let unused = of_apis.chain((!compat.checks_parameters()).then_some(of_check)).filter(|(key, _)| layers.has(key));
     Ok(unused.map(|(key, why)| Note::Ignored(key.to_owned(), why)).collect())
 }

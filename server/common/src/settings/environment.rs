@@ -24,7 +24,7 @@ use Effect::{Ignored, Key, Own, Words};
 /// Its variables have no keys of their own: the official image puts them into one URL.
 pub(super) const MYSQL_HOST: &str = "MYSQL_SERVICE_HOST";
 const JSON: &str = "SPRING_APPLICATION_JSON";
-const OPTIONS: &str = "only --key=value and -Dkey=value options are honoured";
+const OPTIONS: &str = "JVM options; only --key=value and -Dkey=value take effect";
 const JVM: &str = "applies only to the Java runtime";
 
 const VARIABLES: &[(&str, Effect, &str)] = &[
@@ -34,7 +34,7 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ("_JAVA_OPTIONS", Own, OPTIONS),
     (JSON, Own, "properties as a JSON object"),
     ("MODE", Words("nacos.standalone", &[("standalone", "true"), ("cluster", "false")]), "standalone or cluster"),
-    (SERVERS, Own, "members, space-separated: written to conf/cluster.conf in cluster mode"),
+    (SERVERS, Own, "member addresses, separated by spaces; written to conf/cluster.conf in cluster mode"),
     ("MEMBER_LIST", Key("nacos.member.list"), "members, comma-separated"),
     ("NACOS_SERVER_IP", Key("nacos.server.ip"), "this node's address"),
     (
@@ -46,18 +46,26 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ("SERVER_SERVLET_CONTEXTPATH", Key("server.servlet.context-path"), "context path"),
     ("FUNCTION_MODE", Key("nacos.functionMode"), "all, microservice or naming"),
     ("USE_ONLY_SITE_INTERFACES", Key("nacos.inetutils.use-only-site-local-interfaces"), "only private addresses"),
-    ("PREFERRED_NETWORKS", Key("nacos.inetutils.preferred-networks"), "addresses to choose from"),
+    (
+        "PREFERRED_NETWORKS",
+        Key("nacos.inetutils.preferred-networks"),
+        "address prefixes from which the node chooses its own address",
+    ),
     ("IGNORED_INTERFACES", Key("nacos.inetutils.ignored-interfaces"), "network interfaces to ignore"),
     ("NACOS_AUTH_ENABLE", Key("nacos.core.auth.enabled"), "enable authentication"),
-    ("NACOS_AUTH_ADMIN_ENABLE", Key("nacos.core.auth.admin.enabled"), "enable authentication for operators"),
+    ("NACOS_AUTH_ADMIN_ENABLE", Key("nacos.core.auth.admin.enabled"), "enable authentication for the admin API"),
     ("NACOS_AUTH_CONSOLE_ENABLE", Key("nacos.core.auth.console.enabled"), "enable authentication for the console"),
     ("NACOS_AUTH_SYSTEM_TYPE", Key("nacos.core.auth.system.type"), "nacos or ldap"),
     ("NACOS_AUTH_TOKEN_EXPIRE_SECONDS", Key("nacos.core.auth.default.token.expire.seconds"), "token lifetime, s"),
     ("NACOS_AUTH_TOKEN", Key("nacos.core.auth.default.token.secret.key"), "token signing key"),
-    ("NACOS_AUTH_CACHE_ENABLE", Key("nacos.core.auth.caching.enabled"), "false reads users for every request"),
+    (
+        "NACOS_AUTH_CACHE_ENABLE",
+        Key("nacos.core.auth.caching.enabled"),
+        "cache users and permissions; false reads them for every request",
+    ),
     ("NACOS_AUTH_USER_AGENT_AUTH_WHITE_ENABLE", Key("nacos.core.auth.enable.userAgentAuthWhite"), ""),
     ("NACOS_AUTH_IDENTITY_KEY", Key("nacos.core.auth.server.identity.key"), "name of the identity header"),
-    ("NACOS_AUTH_IDENTITY_VALUE", Key("nacos.core.auth.server.identity.value"), "value of that header"),
+    ("NACOS_AUTH_IDENTITY_VALUE", Key("nacos.core.auth.server.identity.value"), "value of the identity header"),
     ("address_server_domain", Key("address.server.domain"), "host of the address server"),
     ("address_server_port", Key("address.server.port"), "port of the address server"),
     ("address_server_url", Key("address.server.url"), "path on the address server"),
@@ -71,14 +79,18 @@ const VARIABLES: &[(&str, Effect, &str)] = &[
     ("MYSQL_SERVICE_USER", Key("db.user"), "database user"),
     ("MYSQL_SERVICE_PASSWORD", Key("db.password"), "database password"),
     ("MYSQL_DATABASE_NUM", Key("db.num"), "number of servers"),
-    ("DB_POOL_CONNECTION_TIMEOUT", Key("db.pool.config.connectionTimeout"), "longest wait for a connection, ms"),
+    (
+        "DB_POOL_CONNECTION_TIMEOUT",
+        Key("db.pool.config.connectionTimeout"),
+        "connection timeout of the database, in ms",
+    ),
     ("EMBEDDED_STORAGE", Own, "embedded sets embeddedStorage=true"),
     ("NACOS_SECURITY_IGNORE_URLS", Key("nacos.security.ignore.urls"), ""),
     ("NACOS_AUTH_ALLOW_ANONYMOUS_AI_ENABLED", Key("nacos.core.auth.nacos.anonymous.ai.enabled"), ""),
     ("NACOS_CONSOLE_PORT", Key("nacos.console.port"), "port of the console"),
     ("NACOS_CONSOLE_CONTEXTPATH", Key("nacos.console.contextPath"), "its context path"),
-    ("NACOS_DEPLOYMENT_TYPE", Key("nacos.deployment.type"), "server keeps that port closed"),
-    ("JAVA_OPTS", Ignored("official nodes do not read it either; they read JAVA_OPT"), ""),
+    ("NACOS_DEPLOYMENT_TYPE", Key("nacos.deployment.type"), "the value server disables the console port"),
+    ("JAVA_OPTS", Ignored("Nacos does not read this variable either; use JAVA_OPT"), ""),
     ("JVM_XMS", Ignored(JVM), ""),
     ("JVM_XMX", Ignored(JVM), ""),
     ("JVM_XMN", Ignored(JVM), ""),
@@ -189,9 +201,7 @@ fn replace(layers: &mut Layers, key: &str, value: String, origin: Origin) {
         layers.get(key).ok().flatten().filter(|it| matches!(it.origin, Origin::File(..)) && it.value != value);
     // The start script passes the switches on as flags.
     if let Some(found) = of_file.filter(|_| keys::is_critical(key) && !key.ends_with("enabled")) {
-        layers
-            .warnings
-            .push(format!("{key} is taken from {origin}, while an official node would use {}", found.origin));
+        layers.warnings.push(format!("{key} is taken from {origin}, but a Nacos node would use {}", found.origin));
     }
     layers.set(key, value, origin);
 }

@@ -42,8 +42,11 @@ impl Allowance {
         match self {
             Self::DefaultPassword => "anybody can log in as the administrator until its password is changed",
             Self::FirstPassword => "anybody can set the administrator's password while it is the default one",
-            Self::PublicKey => "anybody who knows the official examples can make tokens for any user",
-            Self::RegexPermissions => "a permission for a.b also opens axb, and one for a group may open others",
+            Self::PublicKey => "anybody can forge a token for any user with the key from the Nacos examples",
+            Self::RegexPermissions => {
+                "a permission for a.b also grants access to axb, and a permission for one group may grant access to \
+                 others"
+            }
         }
     }
 }
@@ -98,7 +101,10 @@ fn named<T: Copy>(layers: &Layers, key: &str, all: &[T], name: fn(T) -> &'static
     let find = |word: &String| {
         all.iter().copied().find(|it| name(*it).eq_ignore_ascii_case(word)).ok_or_else(|| {
             let names: Vec<_> = all.iter().copied().map(name).collect();
-            SettingsError(format!("{key} has {word:?}, but it takes only {}, separated by commas", names.join(", ")))
+            SettingsError(format!(
+                "{key} contains {word:?}, but it accepts only {}, separated by commas",
+                names.join(", ")
+            ))
         })
     };
     layers.list(key)?.iter().map(find).collect()

@@ -89,7 +89,7 @@ impl Files {
             _ if wanted.starts_with("classpath:") && wanted.ends_with('/') => Ok(None),
             _ if wanted.ends_with('/') || path.is_dir() => Ok(Some(path.to_owned())),
             _ if wanted != location || path.is_file() => self.add(path.to_owned()).map(|()| None),
-            _ => Err(SettingsError(format!("{key} names {location:?}, but there is no such file"))),
+            _ => Err(SettingsError(format!("{key} specifies {location:?}, but there is no such file"))),
         }
     }
 
@@ -140,14 +140,14 @@ pub(super) fn of_yaml(text: &str) -> Result<Vec<Vec<Property>>, SyntaxError> {
         let value = value.unwrap_or_default().to_owned();
         match key {
             "" if value.is_empty() => {}
-            "" => return Err("it is no `key: value`, with a blank after the colon".to_owned()),
+            "" => return Err("the line must have the form `key: value`, with a space after the colon".to_owned()),
             // Such a line would end up beside its parent key instead of below it.
             _ if key.contains(is_invisible) => {
-                return Err("a key has a blank or an invisible character".to_owned());
+                return Err("a key contains a space or an invisible character".to_owned());
             }
             // YAML takes such a line for the value of its parent key.
             _ if value.contains(":\u{a0}") => {
-                return Err("a colon is followed by a no-break space: replace that by a blank".to_owned());
+                return Err("a colon is followed by a no-break space: replace it with an ordinary space".to_owned());
             }
             _ => documents[document].push(Property { key: key.to_owned(), value, line }),
         }

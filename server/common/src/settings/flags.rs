@@ -5,17 +5,17 @@ use clap::Parser;
 use super::layers::{Found, Layers, Origin, SettingsError};
 use super::{environment, keys};
 
-const ABOUT_SETTINGS: &str = "\
-A node takes the settings of an official one, such as those for MySQL, authentication, LDAP and TLS. Later sources win: \
-defaults, the files in HOME/conf, environment variables, flags. `tandem-server --help-settings` lists every setting.";
+const ABOUT_SETTINGS: &str = "A node accepts the settings of Nacos, including the settings for MySQL, \
+    authentication, LDAP and TLS. Flags override environment variables, which override the files in HOME/conf. Run \
+    `tandem-server --help-settings` to list every setting.";
 
 // A second paragraph here would make clap give each flag three lines.
-/// A Nacos node for HTTP and gRPC clients: standalone, in a cluster of its own, or as a member of an official cluster of
+/// A Nacos node for HTTP and gRPC clients. It runs standalone, in a cluster of Tandem nodes, or in a mixed cluster with
 /// Nacos 1.4, 2.x or 3.x.
 #[derive(Debug, Clone, Default, Parser)]
 #[command(name = "tandem-server", version, disable_help_subcommand = true, after_help = ABOUT_SETTINGS)]
 pub struct Flags {
-    /// Directory with conf/ and data/
+    /// Home directory, which contains conf/ and data/ [default: ~/nacos]
     #[arg(long, value_name = "DIR")]
     pub home: Option<String>,
     /// HTTP port
@@ -27,25 +27,25 @@ pub struct Flags {
     /// Address to listen on
     #[arg(long, value_name = "IP")]
     pub address: Option<String>,
-    /// standalone or cluster; by default the members decide
+    /// Mode: standalone or cluster [default: cluster if members or a database URL are configured]
     #[arg(long, short, value_name = "MODE")]
     pub mode: Option<String>,
-    /// Members, comma-separated, while conf/cluster.conf does not exist
+    /// Member addresses, comma-separated; used if conf/cluster.conf does not exist
     #[arg(long, value_name = "LIST")]
     pub members: Option<String>,
     /// Context path
     #[arg(long, value_name = "PATH")]
     pub context_path: Option<String>,
-    /// Log as text or json
+    /// Log format: text or json
     #[arg(long, value_name = "FORMAT")]
     pub log_format: Option<String>,
-    /// Log level: error, warn, info, debug, trace, or one per module such as info,tandem_distro=debug
+    /// Log level: error, warn, info, debug, trace, or a level per module such as info,tandem_distro=debug
     #[arg(long, value_name = "LEVEL")]
     pub log_level: Option<String>,
-    /// Exit with 0 if the node of these settings is ready
+    /// Check whether the node with these settings is ready, and exit with 0 if it is
     #[arg(long)]
     pub health: bool,
-    /// Set any property, as with java
+    /// Set a property, as with the -D option of java; can be repeated
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub define: Vec<String>,
     /// The values of keys that no source has.
@@ -119,9 +119,9 @@ pub fn settings_help() -> String {
     };
     let honoured: String = keys::KEYS.iter().filter_map(line).collect();
     format!(
-        "Environment variables (those of the official image):\n{}\n\
-         Properties (in application.properties, as -D, or as a variable such as SERVER_PORT):\n{honoured}\n\
-         The log names every other key. An unknown one about storage, authentication or TLS prevents the start.",
+        "Environment variables (the same as in the official Nacos image):\n{}\nProperties (set them in \
+         application.properties, with -D, or as a variable such as SERVER_PORT):\n{honoured}\nThe log reports every \
+         other key. An unknown key about storage, authentication or TLS prevents the start.",
         environment::help()
     )
 }

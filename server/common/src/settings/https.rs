@@ -33,7 +33,7 @@ pub(super) fn read(layers: &Layers) -> Result<Option<HttpsSettings>, SettingsErr
         let password = layers.text(&key(&format!("{name}-password")))?.unwrap_or_default();
         KeyFile::at(&key(name), &location, password).map(Some)
     };
-    let missing = |what: &str| SettingsError(format!("the keys {PREFIX}* ask for TLS, but {PREFIX}{what} is not set"));
+    let missing = |what: &str| SettingsError(format!("the keys {PREFIX}* enable TLS, but {PREFIX}{what} is not set"));
     let (certificates, private_key) = match file("certificate")? {
         Some(certificates) => (certificates, file("certificate-private-key")?),
         None => (file("key-store")?.ok_or_else(|| missing("key-store or certificate"))?, None),

@@ -48,7 +48,9 @@ pub(super) fn read(layers: &Layers) -> Result<Option<IstioSettings>, SettingsErr
         (Some(certificates), key @ Some(_)) => Some(Identity { certificates, key, alias: None }),
         (None, None) if client_issuers.is_none() => None,
         _ => {
-            return Err(SettingsError(format!("the keys {TLS}* ask for TLS, which needs certificate and private-key")));
+            return Err(SettingsError(format!(
+                "the keys {TLS}* enable TLS, which needs both certificate and private-key"
+            )));
         }
     };
     let right = format!("a domain of at most {SUFFIX_MAX} characters that does not end in a number");

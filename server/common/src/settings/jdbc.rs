@@ -137,7 +137,8 @@ pub(super) fn parse(url: &str, pool: PoolSettings) -> Result<Url, String> {
         user: parameters.text("user").unwrap_or_default(),
         password: parameters.text("password").unwrap_or_default(),
         time_zone: match parameters.text("connectionTimeZone").or(parameters.text("serverTimezone")) {
-            Some(zone) => time_zone(&zone).ok_or_else(|| format!("its time zone {zone:?} is no name and no offset"))?,
+            Some(zone) => time_zone(&zone)
+                .ok_or_else(|| format!("its time zone {zone:?} is neither a known zone name nor an offset"))?,
             None => None,
         },
         schema: parameters.text("currentSchema"),
@@ -215,7 +216,9 @@ impl Parameters {
         let mode = self.word("sslMode", &modes)?.unwrap_or(older);
         let versions = self.text("tlsVersions").or(self.text("enabledTLSProtocols"));
         if mode != Disabled && versions.is_some_and(|versions| !versions.contains("TLSv1.2")) {
-            return Err("its TLS versions must include TLSv1.2: this node offers that and TLSv1.3".to_owned());
+            return Err(
+                "its TLS versions must include TLSv1.2, because this node offers TLSv1.2 and TLSv1.3".to_owned()
+            );
         }
         let store = self.file("trustCertificateKeyStoreUrl", "trustCertificateKeyStorePassword")?;
         let identity = self.file("clientCertificateKeyStoreUrl", "clientCertificateKeyStorePassword")?;
@@ -262,7 +265,7 @@ impl Parameters {
         }
         for (name, mode) in [("verifyServerCertificate", "verify-full"), ("requireSSL", "require")] {
             if matches!(value(name).as_deref(), Some("true" | "yes")) {
-                return Err(format!("{name} is a parameter of MySQL: for PostgreSQL, write sslmode={mode}"));
+                return Err(format!("{name} is a MySQL parameter: for PostgreSQL, write sslmode={mode}"));
             }
         }
         Ok(())
@@ -283,7 +286,7 @@ impl Parameters {
         } else {
             "sslMode, trustCertificateKeyStoreUrl and clientCertificateKeyStoreUrl"
         };
-        Err(format!("this node does not know its parameter {name:?}, which is about security: set up TLS with {known}"))
+        Err(format!("its security parameter {name:?} is not supported: configure TLS with {known}"))
     }
 }
 

@@ -66,7 +66,7 @@ pub(super) fn distinct<'a>(key: &'a str, value: &str) -> &'a str {
 
 /// Whether users may come from a directory.
 pub(super) fn is_chosen(layers: &Layers) -> Result<bool, SettingsError> {
-    layers.parsed(TYPE, false, "nacos or ldap: this node has no OIDC and no plugins", |text| {
+    layers.parsed(TYPE, false, "nacos or ldap, because Tandem supports neither OIDC nor plugins", |text| {
         ["nacos", "ldap"].iter().position(|kind| text.eq_ignore_ascii_case(kind)).map(|at| at == 1)
     })
 }
@@ -82,7 +82,7 @@ pub(super) fn read(layers: &Layers) -> Result<Option<LdapSettings>, SettingsErro
         (name, Some(password)) => Some((name.unwrap_or_else(|| "cn=admin,dc=example,dc=org".to_owned()), password)),
         (Some(_), None) => return Err(SettingsError(format!("{PREFIX}userDn is set, but {PREFIX}password is not"))),
     };
-    let right = format!("up to {URLS_MAX} URLs such as ldaps://host:636, without a path, separated by blanks");
+    let right = format!("up to {URLS_MAX} URLs such as ldaps://host:636, without a path, separated by spaces");
     let urls = layers.parsed(&key("url"), urls("ldap://localhost:389").unwrap_or_default(), &right, urls)?;
     let timeout_ms = layers.parsed(&key("timeout"), 3_000, "a whole number of ms from 1 to 60000", |text| {
         text.parse().ok().filter(|ms| (1..=60_000).contains(ms))

@@ -14,7 +14,7 @@ impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Note::Unknown(key, origin) => {
-                write!(f, "{key} (from {origin}) is no key this node knows")?;
+                write!(f, "{key} (from {origin}) is an unknown key")?;
                 keys::nearest(key).map_or(Ok(()), |right| write!(f, "; did you mean {right}?"))
             }
             Note::Misspelt(name, right) => {
@@ -68,7 +68,7 @@ fn unknown(layers: &Layers, key: &str, origin: &Origin) -> Result<Note, Settings
         true => Err(refusal(&format!("{key} (from {origin})"), near)),
         // A secret that has slipped to the next line looks like such a key.
         false if near.is_none() && !key.contains('.') => {
-            Ok(Note::Warning(format!("{origin} has no key that this node knows")))
+            Ok(Note::Warning(format!("{origin} contains no key that this node knows")))
         }
         false => Ok(Note::Unknown(key.escape_debug().to_string(), origin.clone())),
     }
@@ -76,5 +76,5 @@ fn unknown(layers: &Layers, key: &str, origin: &Origin) -> Result<Note, Settings
 
 fn refusal(what: &str, near: Option<&str>) -> SettingsError {
     let way_out = near.map_or("remove it".to_owned(), |right| format!("write {right}, or remove it"));
-    SettingsError(format!("{what} is about storage, authentication or TLS, and this node does not know it: {way_out}"))
+    SettingsError(format!("{what} is unknown, and may affect storage, authentication or TLS: {way_out}"))
 }

@@ -79,7 +79,7 @@ fn the_official_images_get_their_storage_and_authentication() {
             files.iter().flat_map(|it| table.iter().map(move |row| (it, row)))
         {
             let loaded = Home::with_bytes(&[(PROPERTIES, bytes)]).load(&pairs(variables), &["--ip", "127.0.0.1"]);
-            let off = if version == "3.1.0" { "on for operators, off for the API of clients" } else { "off" };
+            let off = if version == "3.1.0" { "on for the admin API, off for the client API" } else { "off" };
             let expected = format!("{storage}, {}", if *is_on { "on" } else { off });
             assert_eq!(loaded.map(|it| summary(&it)), Ok(expected), "{version}, {way}, {variables}");
         }
@@ -144,13 +144,17 @@ fn a_file_that_cannot_be_read_is_named_with_line_and_cause() {
         (PROPERTIES, b"\xff\xfe\0\0a\0\0\0".to_vec(), "line 1: it has NUL bytes"),
         (PROPERTIES, b"\ndb.password=\xc3\xdc\xc2\xeb".to_vec(), "line 2: it is not UTF-8"),
         (PROPERTIES, b"\ndb.password=p\xe4ss".to_vec(), "line 2: it is not UTF-8: save the file as UTF-8"),
-        (PROPERTIES, utf16(on), "line 1: it has NUL bytes, as UTF-16 without a byte order mark"),
+        (PROPERTIES, utf16(on), "line 1: it contains NUL bytes, so it may be UTF-16 without a byte order mark"),
         ("conf/application.yml", b"a: 1 # \xe4\ndb.password: 'p #\xe4'".to_vec(), "line 2: it is not UTF-8"),
         (PROPERTIES, "db.password＝hidden".into(), "line 1 has a character that is not ASCII"),
-        ("conf/application.yml", on.into(), "line 1: it is no `key: value`"),
+        ("conf/application.yml", on.into(), "line 1: the line must have the form `key: value`"),
         ("conf/application.yml", "nacos:\n  core.auth.enabled:\u{a0}true".into(), "line 2: a colon is followed by"),
         ("conf/application.yml", "nacos:\n\tcore: 1".into(), "line 2"),
-        ("conf/application.yml", "nacos:\n\u{a0}\u{a0}core.auth.enabled: true".into(), "line 2: a key has a blank"),
+        (
+            "conf/application.yml",
+            "nacos:\n\u{a0}\u{a0}core.auth.enabled: true".into(),
+            "line 2: a key contains a space",
+        ),
     ] {
         let error = Home::with_bytes(&[(name, bytes)]).load(&[], ALONE).unwrap_err().0;
         assert!(error.contains(name) && error.contains(said) && !error.contains("hidden"), "{said}: {error}");
@@ -173,12 +177,12 @@ fn a_critical_setting_that_is_not_honoured_prevents_the_start() {
         ("spring.datasource.url=jdbc:mysql://h/d", "", "remove it"),
         ("spring.sql.init.platform=oracle", "", "mysql, postgresql, or derby"),
         ("nacos.core.auth.system.type=oidc", "", "no OIDC"),
-        ("nacos.core.auth.system.type=nacos\nnacos.plugin.auth.type=oidc", "", "no plugins"),
+        ("nacos.core.auth.system.type=nacos\nnacos.plugin.auth.type=oidc", "", "neither OIDC nor plugins"),
         ("nacos.plugin.auth.own.rule=x", "", "remove it"),
         ("nacos.plugin.datasource.db.urls=x", "", "remove it"),
         ("nacos.remote.peer.rpc.tls.enableTls=true", "", "tandem.peer.tls"),
         ("server.ssl.enabled=true", "", "key-store or certificate is not set"),
-        ("server.ssl.key-store=classpath:a.p12", "", "no class path"),
+        ("server.ssl.key-store=classpath:a.p12", "", "classpath: locations are not supported"),
         ("server.ssl.bundle=web", "", "remove it"),
         ("server.ssl.key-store=a\nserver.ssl.client-auth=need", "", "trust-store"),
         ("spring.config.import=/no/such.properties", "", "no such file"),
@@ -226,7 +230,7 @@ fn a_url_is_never_dropped() {
 fn variables_that_an_official_node_takes_otherwise_are_named() {
     let file = [(PROPERTIES, "spring.datasource.platform=mysql\ndb.url.0=jdbc:mysql://file/n")];
     for (variables, said) in [
-        ("MYSQL_SERVICE_HOST=h MYSQL_SERVICE_DB_NAME=n", "an official node would use"),
+        ("MYSQL_SERVICE_HOST=h MYSQL_SERVICE_DB_NAME=n", "a Nacos node would use"),
         ("SPRING_DATASOURCE_USERNAME=u", "SPRING_DATASOURCE_USERNAME has no effect"),
     ] {
         let notes = Home::with(&file).load(&pairs(variables), ALONE).unwrap().notes;
@@ -244,7 +248,7 @@ fn the_keys_of_3_2_and_3_3_are_no_more_open_than_at_official_nodes() {
         nacos.plugin.ai-pipeline.enabled=true\nnacos.functionMode=microservice";
     let by_variables = "NACOS_PLUGIN_DATASOURCE_DIALECT_TYPE=mysql NACOS_PLUGIN_DATASOURCE_DB_URL_0=jdbc:mysql://h/n \
         NACOS_PLUGIN_DATASOURCE_DB_USER=u NACOS_PLUGIN_DATASOURCE_DB_PASSWORD=p";
-    let operators = "embedded, on for operators, off for the API of clients";
+    let operators = "embedded, on for the admin API, off for the client API";
     for (file, variables, expected) in [
         (of_3_2.to_owned(), "NACOS_AUTH_ALLOW_ANONYMOUS_AI_ENABLED=true", operators),
         (format!("{key}nacos.plugin.auth.type=nacos\nnacos.plugin.auth.oidc.client-id=x"), "", "embedded, on"),

@@ -16,7 +16,7 @@ pub(super) fn read(layers: &Layers) -> Result<Option<PeerTls>, SettingsError> {
     })?;
     let Some(is_required) = is_required else { return Ok(None) };
     let [certificates, key, authorities] = names.map(|key| {
-        let missing = || SettingsError(format!("the keys {TLS}* ask for TLS, but {key} is not set"));
+        let missing = || SettingsError(format!("the keys {TLS}* enable TLS, but {key} is not set"));
         KeyFile::at(&key, &layers.text(&key)?.ok_or_else(missing)?, String::new())
     });
     let identity = Identity { certificates: certificates?, key: Some(key?), alias: None };

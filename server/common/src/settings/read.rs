@@ -118,9 +118,9 @@ pub(super) fn home(layers: &Layers) -> Result<PathBuf, SettingsError> {
     }
     match layers.environment("HOME") {
         Some(user) => Ok(Path::new(user).join("nacos")),
-        None => {
-            Err(SettingsError("nacos.home is not set and there is no HOME to put it in; use --home DIR".to_owned()))
-        }
+        None => Err(SettingsError(
+            "the home directory is unknown, because neither nacos.home nor HOME is set: use --home DIR".to_owned(),
+        )),
     }
 }
 
@@ -130,7 +130,7 @@ fn refuse_what_is_not_offered(layers: &Layers) -> Result<(), SettingsError> {
     };
     match layers.get("nacos.functionMode")? {
         Some(found) if found.value.eq_ignore_ascii_case("config") => {
-            let why = "this node does not serve configurations alone: it must be all or naming";
+            let why = "this node cannot run the configuration module alone: the value must be all or naming";
             refuse("nacos.functionMode", found, why)
         }
         _ => Ok(()),
@@ -182,8 +182,8 @@ fn members(
         // Official nodes would ask jmenv.tbsite.net, a name that only existed inside one company.
         None => {
             return Err(SettingsError(format!(
-                "this is a cluster node without members: write {}, set nacos.member.list, address.server.domain or \
-                 tandem.cluster.dns, or start with --mode standalone",
+                "this node is in cluster mode, but has no member list: write {}, set nacos.member.list, \
+                 address.server.domain or tandem.cluster.dns, or start with --mode standalone",
                 home.join("conf").join("cluster.conf").display()
             )));
         }

@@ -13,32 +13,36 @@ use super::tests::Home;
 /// If it is 1, the test writes the file instead of comparing it.
 const ACCEPT: &str = "TANDEM_ACCEPT_CONFIGURATION";
 
-const START: &str = "\
-# Configuration of `tandem-server`
+const START: &str = "# Settings of `tandem-server`
 
-Generated from the tables in `server/common/src/settings`. Do not edit: change the tables, then run
-`TANDEM_ACCEPT_CONFIGURATION=1 cargo test -p tandem-common settings::reference`.
+This page lists every flag, key and environment variable. A default value is shown in square brackets.
 
-Later sources win:
+A node reads its settings from four sources. A later source overrides an earlier source.
 
-1. Built-in defaults.
-2. The files `application` and `custom` in `conf/` and `init.d/` below the home directory, each as `.yaml`, `.yml` and
-   `.properties`. Then those of `spring.config.*`, and those of profiles such as `application-standalone.properties`.
+1. The built-in defaults.
+2. The files `application` and `custom` in `conf/` and `init.d/` of the home directory, each as `.yaml`, `.yml` and
+   `.properties`. The node then reads the files that `spring.config.*` specifies, and the files of the active profiles,
+   such as `application-standalone.properties`.
 3. Environment variables.
 4. Flags.
 
-`tandem-server check` prints the result, with the source of each value. `tandem-server --help-settings` lists the keys and variables.
+`tandem-server check` prints the resulting settings, with the source of each value.
+`tandem-server --help-settings` lists the keys and variables.
 
-Keys are those of Nacos 1.4 to 3.3, in every spelling that Spring accepts: case, `-` and `_` do not matter, and `db.url[0]` is
-`db.url.0`.
+Tandem accepts the keys of Nacos 1.4 to 3.3, in every spelling that Spring accepts. Case, `-` and `_` do not matter, and
+`db.url[0]` means `db.url.0`.
 
-Every text file, also `cluster.conf`, is UTF-8, or UTF-16 with a byte order mark. It may have any line ends, and at most 4 MiB. Bytes of
-another encoding, such as GBK or Latin-1, are harmless in a comment. In a key or value they are refused with file and line: save the file as UTF-8.
+Every text file, including `cluster.conf`, must be UTF-8, or UTF-16 with a byte order mark. A file may have any line endings, and at
+most 4 MiB. Bytes in another encoding, such as GBK or Latin-1, are harmless in a comment. If a key or a value contains such bytes,
+the node reports the file and the line, and does not start. Save the file as UTF-8.
 
-- An invalid value prevents the start, with an error that names the key and its source.
-- So does an unknown key about storage, authentication or TLS. The log names every other key that has no effect.
-- A running node applies changes of `nacos.core.auth.*` in its files within 3 s, except those about LDAP, and logs the other changed
-  keys. Only an explicit `false` switches authentication off.
+- An invalid value prevents the start. The error reports the key and its source.
+- An unknown key about storage, authentication or TLS also prevents the start. The log reports every other key that has no effect.
+- A running node applies changes to `nacos.core.auth.*` in its files within 3 s, except for the LDAP keys. It logs all other changed
+  keys, which take effect at the next start. Only an explicit `false` disables authentication.
+
+This page is generated from the tables in `server/common/src/settings`. To change it, edit the tables and run
+`TANDEM_ACCEPT_CONFIGURATION=1 cargo test --workspace --lib settings::reference`.
 ";
 
 #[test]
@@ -56,7 +60,7 @@ fn the_published_reference_is_that_of_the_tables() {
 fn reference() -> String {
     let mut out = START.to_owned();
     flags(&mut out);
-    honoured(&mut out, "Official keys that are honoured", |key| !is_own(key));
+    honoured(&mut out, "Nacos keys that take effect", |key| !is_own(key));
     honoured(&mut out, "Tandem's own keys", is_own);
     let newer = NEWER_NAMES.iter().map(|(main, newer)| vec![format!("`{newer}`"), format!("`{main}`")]);
     let of_database = vec!["`nacos.plugin.datasource.db.*`".to_owned(), "`db.*`".to_owned()];
@@ -117,7 +121,7 @@ fn refused(out: &mut String) {
         let why = error.split_once("), but ").map(|(_, why)| why.to_owned());
         vec![format!("`{key}={value}`"), why.unwrap_or_else(|| panic!("{key} is refused in other words: {error}"))]
     });
-    table(out, "Official values that are rejected", &["value", "why"], rows.collect());
+    table(out, "Nacos values that are rejected", &["value", "why"], rows.collect());
 }
 
 fn variables(out: &mut String) {
@@ -129,8 +133,8 @@ fn variables(out: &mut String) {
     table(out, "Environment variables of the official image", &["variable", "key", "meaning"], {
         honoured.iter().map(row).collect()
     });
-    let spelling =
-        "Every honoured key is also a variable in Spring's spelling: `server.port` is `SERVER_PORT` or `server.port`.";
+    let spelling = "Every key that takes effect can also be set as a variable in Spring's spelling. For example, `SERVER_PORT` \
+         sets `server.port`.";
     let _ = write!(out, "\n{spelling}\n");
     let by_reason = grouped(ignored.iter().filter_map(|it| Some((format!("`{}`", it.name), it.ignored?))));
     table(out, "Variables that are accepted without effect", &["variables", "why"], by_reason);
@@ -141,7 +145,7 @@ fn ignored(out: &mut String) {
         Use::Ignored(why) => Some((name_of(key), *why)),
         Use::Honoured(_) => None,
     });
-    table(out, "Official keys that are accepted without effect", &["keys", "why"], grouped(pairs));
+    table(out, "Nacos keys that are accepted without effect", &["keys", "why"], grouped(pairs));
     out.push_str("\nThe row of a single key takes precedence over a row with `*`.\n");
 }
 

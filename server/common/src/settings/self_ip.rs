@@ -33,7 +33,7 @@ pub(super) fn choose(layers: &Layers, is_standalone: bool) -> Result<String, Set
         let hosts = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
         return name
             .map(|name| canonical(&hosts, &name).to_owned())
-            .ok_or_else(|| SettingsError("the host has no name to go by; set nacos.server.ip".to_owned()));
+            .ok_or_else(|| SettingsError("this host has no host name; set nacos.server.ip".to_owned()));
     }
     let filter = Filter::read(layers)?;
     let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
@@ -79,7 +79,7 @@ impl Filter {
         let ignored_key = "nacos.inetutils.ignored-interfaces";
         let ignored = layers.list(ignored_key)?.into_iter().map(|text| {
             whole(&text).ok_or_else(|| {
-                SettingsError(format!("{ignored_key} holds \"{text}\", which is not a regular expression"))
+                SettingsError(format!("{ignored_key} contains \"{text}\", which is not a regular expression"))
             })
         });
         let networks = layers.list("nacos.inetutils.preferred-networks")?;

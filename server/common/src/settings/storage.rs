@@ -96,7 +96,7 @@ pub(super) fn read(
             let unused =
                 ["db.user", "db.password"].into_iter().find(|it| matches!(indexed(layers, it, 0), Ok(Some(_))));
             let unused = layers.environment(MYSQL_HOST).map(|_| MYSQL_HOST).or(unused);
-            let said = |name| format!("{name} has no effect without a whole db.url: the embedded database is used");
+            let said = |name| format!("{name} has no effect without a complete db.url: the embedded database is used");
             notes.extend(unused.map(said).map(Note::Warning));
             return Ok((StorageSettings::Embedded, Choice::Stated));
         }
@@ -106,7 +106,7 @@ pub(super) fn read(
             return Ok((StorageSettings::Embedded, Choice::Stated));
         }
         (_, Ok(Some(url))) if is_standalone => Err(SettingsError(format!(
-            "db.url is set (from {}), but a standalone node needs a platform for it: set spring.sql.init.platform to \
+            "db.url is set (from {}), but a standalone node also needs a platform: set spring.sql.init.platform to \
              mysql or postgresql, or to derby for the embedded database",
             url.origin
         ))),
@@ -127,13 +127,17 @@ fn servers(
     let mut servers = Vec::new();
     for index in 0..count {
         let Some(Found { value, origin }) = indexed(layers, "db.url", index)? else {
-            return Err(SettingsError(format!("{PLATFORM} names a database server, but db.url.{index} is not set")));
+            return Err(SettingsError(format!(
+                "{PLATFORM} specifies a database server, but db.url.{index} is not set"
+            )));
         };
         let said = format!("db.url.{index} is \"{}\" (from {origin})", masked("db.url", &value));
         let url = jdbc::parse(&value, pool).map_err(|why| SettingsError(format!("{said}, but {why}")))?;
         let of_url = if url.is_postgres { Platform::PostgreSql } else { Platform::MySql };
         if *platform.get_or_insert(of_url) != of_url {
-            return Err(SettingsError(format!("{said}, but {PLATFORM} or db.url.0 names another kind of database")));
+            return Err(SettingsError(format!(
+                "{said}, but {PLATFORM} or db.url.0 specifies another kind of database"
+            )));
         }
         let unknown = url.unknown.iter().map(|name| format!("the parameter {name:?} of db.url.{index} has no effect"));
         notes.extend(unknown.map(Note::Warning));

@@ -132,7 +132,7 @@ fn lookup_is_chosen_like_the_official_node() {
     assert_eq!(pick(&[conf], &[], &format!("{kind}=other")).unwrap(), LookupKind::File);
     assert_eq!(pick(&[], &[("address_server_domain", "h")], "x=").unwrap(), LookupKind::AddressServer);
     assert_eq!(pick(&[], &[], "x=").unwrap(), LookupKind::Standalone);
-    assert!(pick(&[], &[], "nacos.standalone=false").unwrap_err().to_string().contains("without members"));
+    assert!(pick(&[], &[], "nacos.standalone=false").unwrap_err().to_string().contains("has no member list"));
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn a_wrong_value_stops_the_start_with_one_sentence() {
         (("X", ""), [ALONE, &["-Dserver.max-http-header-size=8kb"]].concat(), "a size such as"),
         (("X", ""), [ALONE, &["-Dserver.max-http-header-size=0"]].concat(), "a size such as"),
         (("NACOS_AUTH_ENABLE", "true"), ALONE.to_vec(), "secret.key is not set: make a key with"),
-        (("FUNCTION_MODE", "config"), ALONE.to_vec(), "this node does not serve configurations alone"),
+        (("FUNCTION_MODE", "config"), ALONE.to_vec(), "this node cannot run the configuration module alone"),
         (("FUNCTION_MODE", "some"), ALONE.to_vec(), "all or naming"),
     ] {
         let error = home.load(&[environment], &flags).expect_err(part).to_string();

@@ -36,7 +36,9 @@ pub(super) fn read(layers: &Layers, has_https: bool) -> Result<Option<TlsSetting
         let path = |text: &str| {
             (!text.starts_with("classpath:")).then(|| Some(PathBuf::from(text.strip_prefix("file:").unwrap_or(text))))
         };
-        layers.parsed(&key(name), None, "the path of a file: this node has no class path", path)?.ok_or_else(missing)
+        layers
+            .parsed(&key(name), None, "the path of a file, because classpath: locations are not supported", path)?
+            .ok_or_else(missing)
     };
     // With `trustAll` any self-made certificate passes, so asking for a certificate would prove nothing.
     let is_mutual = layers.switch(&key("mutualAuthEnable"), false)?;
@@ -60,21 +62,21 @@ pub(super) fn match_ports(
     let strict_grpc = grpc.filter(|tls| !tls.allows_plain_text);
     let (enable, mutual) = (format!("{PREFIX}enableTls"), format!("{PREFIX}mutualAuthEnable"));
     let (demand, key, [strict, lax]) = match (https, grpc) {
-        (Some(_), None) => ("the HTTP port demands TLS", &*enable, ["true", "false"]),
-        (None, _) if strict_grpc.is_some() => ("the gRPC port demands TLS", "server.ssl.enabled", ["true", "false"]),
+        (Some(_), None) => ("the HTTP port requires TLS", &*enable, ["true", "false"]),
+        (None, _) if strict_grpc.is_some() => ("the gRPC port requires TLS", "server.ssl.enabled", ["true", "false"]),
         (Some(https), Some(grpc)) if https.needs_certificate && grpc.client_issuers.is_none() => {
-            ("the HTTP port demands client certificates", &*mutual, ["true", "false"])
+            ("the HTTP port requires client certificates", &*mutual, ["true", "false"])
         }
         (Some(https), _) if !https.needs_certificate && strict_grpc.is_some_and(|it| it.client_issuers.is_some()) => {
-            ("the gRPC port demands client certificates", "server.ssl.client-auth", ["need", "none"])
+            ("the gRPC port requires client certificates", "server.ssl.client-auth", ["need", "none"])
         }
         _ => return Ok(()),
     };
     match layers.get(key)? {
         Some(_) => Ok(()),
         None => Err(SettingsError(format!(
-            "{demand}, and nothing says so for the other port, which serves the same data: add {key}={strict} with its \
-             files (docs/expose-a-node.md), or {key}={lax} to do without"
+            "{demand}, but this is not configured for the other port, which serves the same data: add {key}={strict} \
+             with its files (docs/expose-a-node.md), or add {key}={lax} to leave that port unprotected"
         ))),
     }
 }
@@ -118,7 +120,7 @@ mod tests {
         for (properties, said) in [
             ("enableTls=true".to_owned(), "certChainFile is not set"),
             (format!("{ON} mutualAuthEnable=true"), "trustCollectionCertFile is not set"),
-            (format!("{ON} certPrivateKey=classpath:k.pem"), "no class path"),
+            (format!("{ON} certPrivateKey=classpath:k.pem"), "classpath: locations are not supported"),
         ] {
             let error = read_text(&properties).unwrap_err();
             assert!(error.0.contains(said), "{error}");

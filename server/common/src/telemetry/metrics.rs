@@ -122,7 +122,7 @@ pub async fn upkeep() {
 
 fn describe() {
     use metrics::{describe_counter, describe_gauge, describe_histogram};
-    describe_gauge!(MONITOR, "Official figures of a Nacos node");
+    describe_gauge!(MONITOR, "The metrics that a Nacos node also exports");
     describe_histogram!(REQUESTS, "Requests served, by path, method and status");
     describe_histogram!(GRPC_REQUESTS, "Requests of gRPC clients, by type and result");
     describe_gauge!(
@@ -131,7 +131,7 @@ fn describe() {
     );
     describe_gauge!(CONFIG_SUBSCRIBERS, "Clients that wait for configurations: v1 by long polls, v2 over gRPC");
     describe_gauge!(GRPC_CONNECTIONS, "Connections of gRPC clients");
-    describe_gauge!(GRPC_SUBSCRIPTIONS, "Services, configurations and patterns that gRPC clients follow");
+    describe_gauge!(GRPC_SUBSCRIPTIONS, "Services, configurations and patterns to which gRPC clients subscribe");
     describe_histogram!(SYNC_LATENCY, "Time from a change of a service until a peer acknowledges it");
     describe_gauge!(SYNC_QUEUE, "Services with changes that a peer has not acknowledged yet");
     describe_gauge!(SYNC_LAG, "Age of the oldest change that a peer has not acknowledged yet");
@@ -146,21 +146,21 @@ fn describe() {
     describe_counter!(PUSHES, "Lists that were sent to subscribers");
     describe_counter!(PUSH_BYTES, "Bytes of the lists that were sent to subscribers");
     describe_counter!(PUSH_MERGED, "Changes of a service that were pushed together with an earlier one");
-    describe_gauge!(PUSH_LAG, "Age of the oldest list that waits for the end of a pause, or for its subscriber");
-    describe_counter!(BEATS, "Beats received from clients and from members that forward them");
+    describe_gauge!(PUSH_LAG, "Age of the oldest instance list that has not been pushed to its subscriber yet");
+    describe_counter!(BEATS, "Heartbeats received from clients and from members that forward them");
     describe_gauge!(MEMBERS, "Members by state, as this node sees them");
     describe_gauge!(STORAGE_HEALTHY, "1 while this node applies the changes of persistent data");
-    describe_counter!(STORAGE_REPAIRS, "Damaged or differing persistent data that was replaced, by what it was");
-    describe_gauge!(READY, "1 while this node should get new clients");
+    describe_counter!(STORAGE_REPAIRS, "Damaged or differing persistent data that was replaced, by kind of data");
+    describe_gauge!(READY, "1 while this node is ready for new clients");
     describe_gauge!(ALARM, "1 while this node has the alarm of this name");
-    describe_gauge!(DISK_AVAILABLE, "Free space on the disk of the data folder");
-    describe_gauge!(DISK_SIZE, "Size of the disk of the data folder");
+    describe_gauge!(DISK_AVAILABLE, "Free space on the disk of the data directory");
+    describe_gauge!(DISK_SIZE, "Size of the disk of the data directory");
     describe_counter!(LOGINS, "Checks of a password, by result");
     describe_counter!(AUDIT_LOST, "Records that could not be written to the audit log");
     // A counter that appears with its first event would hide that event from `increase`.
     counter!(AUDIT_LOST).increment(0);
     ["ok", "denied"].into_iter().for_each(|result| counter!(LOGINS, "result" => result).increment(0));
-    describe_counter!(STORAGE_CHECKS, "Comparisons of this node's persistent data with that of the other members");
+    describe_counter!(STORAGE_CHECKS, "Comparisons of this node's persistent data with the data of the other members");
     for what in REPAIRS {
         counter!(STORAGE_REPAIRS, "what" => what).absolute(0);
     }

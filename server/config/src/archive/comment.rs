@@ -49,7 +49,8 @@ pub(super) fn write(Exported { key, formal, .. }: &Exported, layout: Layout) -> 
     match u16::try_from(comment.len()) {
         Ok(_) => Ok(comment),
         Err(_) => {
-            Err(std::io::Error::other(format!("the schema of {key} is too long for an archive: make a backup")).into())
+            Err(std::io::Error::other(format!("the schema of {key} is too long for an archive: make a backup instead"))
+                .into())
         }
     }
 }

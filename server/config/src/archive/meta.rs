@@ -91,7 +91,7 @@ fn applications(text: &Text) -> Result<HashMap<String, String>, String> {
     let lines = text.as_str().lines().zip(1..).filter(|(line, _)| !line.trim().is_empty() && !line.starts_with('#'));
     let pair = |(line, number): (&str, usize)| match line.split_once('=') {
         Some((key, app)) if !app.is_empty() => Ok((key.trim().to_owned(), app.to_owned())),
-        _ => Err(format!("line {number}: it is no GROUP.DATA~ID.app=NAME")),
+        _ => Err(format!("line {number}: expected GROUP.DATA~ID.app=NAME")),
     };
     lines.clone().try_for_each(|(line, number)| text.check(line, number)).map_err(|error| error.to_string())?;
     lines.map(pair).collect()
@@ -103,11 +103,11 @@ fn items(text: &Text) -> Result<HashMap<String, Imported>, String> {
         text.check(scalar.value.unwrap_or_default(), scalar.line).map_err(|error| error.what)?;
         let place = scalar.key.strip_prefix("metadata[").and_then(|rest| rest.split_once("]."));
         let place = place.and_then(|(index, field)| Some((index.parse::<usize>().ok()?, field)));
-        let (index, field) = place.ok_or("it is no field of an item below `metadata:`")?;
+        let (index, field) = place.ok_or("expected a field of an item below `metadata:`")?;
         if index == items.len() && index < ARCHIVE_ENTRIES_MAX {
             items.push((scalar.line, Imported::default()));
         }
-        let (_, item) = items.get_mut(index).ok_or("an item before it is empty, or there are too many")?;
+        let (_, item) = items.get_mut(index).ok_or("an earlier item is empty, or there are too many items")?;
         let value = scalar.value.map(str::to_owned);
         match field {
             "dataId" => item.data_id = value.unwrap_or_default(),
@@ -126,7 +126,7 @@ fn items(text: &Text) -> Result<HashMap<String, Imported>, String> {
     for (line, item) in items {
         let is_named = !item.group.is_empty() && !item.data_id.is_empty();
         if !is_named || by_name.insert(format!("{}/{}", item.group, item.data_id), item).is_some() {
-            return Err(format!("line {line}: an item needs a group and a dataId that no other has"));
+            return Err(format!("line {line}: an item needs a unique pair of group and dataId"));
         }
     }
     Ok(by_name)

@@ -129,7 +129,7 @@ pub enum Unusable {
 
 /// The message for an archive beyond its limits.
 pub fn too_large() -> String {
-    format!("an archive holds at most {ARCHIVE_ENTRIES_MAX} configurations and {} GiB", ARCHIVE_BYTES_MAX >> 30)
+    format!("an archive may have at most {ARCHIVE_ENTRIES_MAX} configurations and {} GiB", ARCHIVE_BYTES_MAX >> 30)
 }
 
 /// An archive that is being written.

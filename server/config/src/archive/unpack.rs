@@ -207,7 +207,7 @@ fn bytes<R: Read + Seek>(
     entry.take(size as u64 + 1).read_to_end(&mut bytes).map_err(|error| format!("it is damaged: {error}"))?;
     match bytes.len() <= size {
         true => Ok(Some((bytes, comment))),
-        false => Err("it is damaged: it is larger than the directory says".to_owned()),
+        false => Err("it is damaged: it is larger than the archive's directory states".to_owned()),
     }
 }
 
@@ -215,7 +215,7 @@ fn bytes<R: Read + Seek>(
 fn check(config: &Imported) -> Result<(), ConfigError> {
     validate::names(&config.data_id, &config.group)?;
     if config.data_id.trim() != config.data_id {
-        return Err(ConfigError::Refused("a dataId has no blanks around it".to_owned()));
+        return Err(ConfigError::Refused("a dataId must not start or end with a space".to_owned()));
     }
     validate::content(&config.content)?;
     validate::config_tags(config.config_tags.as_deref().unwrap_or_default())?;

@@ -93,7 +93,7 @@ impl Store {
 
 pub(crate) fn damaged(key: &ConfigKey) -> DatabaseError {
     DatabaseError::Failed(format!(
-        "the stored content of {:?} is damaged: if that lasts, publish it again",
+        "the stored content of {:?} is damaged: if this error persists, publish the configuration again",
         key.as_str()
     ))
 }

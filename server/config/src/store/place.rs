@@ -42,7 +42,7 @@ impl Place {
         let Some(other) = &self.collision else { return Ok(self) };
         let [key, other] = [&self.key, other].map(ConfigKey::as_str);
         Err(DatabaseError::Failed(format!(
-            "the collation of the table config_info does not tell {key:?} from {other:?}"
+            "the collation of the table config_info does not distinguish {key:?} from {other:?}"
         )))
     }
 }
@@ -170,7 +170,7 @@ impl Store {
         match data_key.is_none() || self.layout().has_key(table) {
             true => Ok(()),
             false => Err(DatabaseError::Failed(format!(
-                "an encrypted content cannot be kept: the table {table} has no column {DATA_KEY} for its key"
+                "encrypted content cannot be stored, because the table {table} has no column {DATA_KEY} for its key"
             ))),
         }
     }
@@ -200,9 +200,10 @@ impl Store {
         let mut characters =
             notes.into_iter().flatten().map(String::as_str).chain([&*formal.content]).flat_map(str::chars);
         match characters.find(|c| *c > layout.char_max || layout.is_postgres && *c == '\0') {
-            Some(c) => {
-                Err(ConfigError::Illegal(format!("the tables cannot hold the character U+{:04X}", u32::from(c))))
-            }
+            Some(c) => Err(ConfigError::Illegal(format!(
+                "the character set of the database tables cannot store the character U+{:04X}",
+                u32::from(c)
+            ))),
             None => Ok(()),
         }
     }

@@ -407,7 +407,10 @@ impl Store {
         }
         match found.len() <= ARCHIVE_ENTRIES_MAX && of_all <= ARCHIVE_BYTES_MAX {
             true => Ok(parts),
-            false => Err(DatabaseError::Failed(format!("{}: export less, or make a backup", archive::too_large()))),
+            false => Err(DatabaseError::Failed(format!(
+                "{}: export fewer configurations, or make a backup",
+                archive::too_large()
+            ))),
         }
     }
 
@@ -462,7 +465,7 @@ fn chosen(columns: &str, ids: &[i64], search: Search<'_>, layout: &Layout) -> Re
         count @ ..=IDS_MAX => {
             Ok(selected(&format!("WHERE a.id IN ({})", placeholders(count))).bind_all(ids.iter().copied()))
         }
-        _ => Err(DatabaseError::Failed(format!("a request may name at most {IDS_MAX} ids"))),
+        _ => Err(DatabaseError::Failed(format!("a request may specify at most {IDS_MAX} ids"))),
     }
 }
 

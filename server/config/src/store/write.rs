@@ -297,7 +297,11 @@ impl Formal {
 
 /// The error after [`ATTEMPTS`].
 pub(super) fn contested() -> DatabaseError {
-    DatabaseError::Conflict("others create and remove this configuration all the time".to_owned())
+    DatabaseError::Conflict(
+        "the configuration was not written, because other writers kept creating and deleting it at the same time: \
+         try again"
+            .to_owned(),
+    )
 }
 
 /// `?, ?, ?`

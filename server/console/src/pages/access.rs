@@ -78,7 +78,7 @@ async fn note_orphans(visit: &Visit<'_>, role: &str, subject: &mut Subject) -> R
         (auth.roles(of_role, 1, 1).await?.total_count, auth.permissions(of_role, 1, 1).await?.total_count);
     if holders == 1 && count > 0 {
         subject.note(
-            format!("Nobody else has the role {role}, so its permissions are deleted too ({count})."),
+            format!("No other user has the role {role}, so its permissions are deleted too ({count})."),
             format!("没有其他用户拥有角色 {role}，它的 {count} 条权限将一并删除。"),
         );
     }
@@ -99,7 +99,7 @@ async fn question(visit: &Visit<'_>, action: &str) -> Result<Option<Reply>, Fail
             }
             ask_first(
                 visit,
-                "Delete this user with its roles? Its logins end.",
+                "Delete this user and the user's roles? The user is logged out.",
                 "删除此用户及其角色？其登录将失效。",
                 &[subject],
             )
@@ -107,7 +107,7 @@ async fn question(visit: &Visit<'_>, action: &str) -> Result<Option<Reply>, Fail
         "delete-role" => {
             let mut subject = Subject::named(format!("{name}: {role}"));
             note_orphans(visit, role, &mut subject).await?;
-            ask_first(visit, "Take this role from the user?", "解除此用户的角色？", &[subject])
+            ask_first(visit, "Remove this role from the user?", "解除此用户的角色？", &[subject])
         }
         "delete-permission" => {
             let subject = Subject::named(format!("{role}: {pattern} ({access})"));
@@ -157,7 +157,7 @@ pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
         "delete-user" => auth.delete_user(name).await?,
         "add-role" => auth.add_role(new_role()?, new_name()?).await?,
         "delete-role" if role.trim_end().eq_ignore_ascii_case(ADMIN) => {
-            return Err(Failure::invalid("This role could not be given again.", "此角色解除后无法再次授予。"));
+            return Err(Failure::invalid("This role could not be assigned again.", "此角色解除后无法再次授予。"));
         }
         "delete-role" => auth.delete_role(role, Some(name)).await?,
         "add-permission" if ["r", "w", "rw"].contains(&access) => {

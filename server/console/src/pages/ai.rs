@@ -102,11 +102,12 @@ impl<'a> Deletion<'a> {
         } else if latest == Some(version) {
             match successor {
                 Some(next) => subject.note(
-                    format!("It is the latest version. Clients that name no version will get {next}."),
+                    format!("This is the latest version. Clients that specify no version will get {next}."),
                     format!("这是最新版本。未指定版本的客户端将得到 {next}。"),
                 ),
                 None => subject.note(
-                    "It is the latest version. Clients that name no version get none until you publish another one.",
+                    "This is the latest version. Clients that specify no version will get nothing until you publish \
+                     another version.",
                     "这是最新版本。在您发布其他版本之前，未指定版本的客户端将无法获取它。",
                 ),
             }
@@ -115,7 +116,7 @@ impl<'a> Deletion<'a> {
     }
 
     pub(super) fn question(&self, visit: &Visit<'_>) -> Option<Reply> {
-        let english = "Delete this? Clients no longer find it, and its fixed addresses go with it.";
+        let english = "Delete this entry? Clients will no longer find it, and its fixed addresses are removed.";
         ask_first(
             visit,
             english,

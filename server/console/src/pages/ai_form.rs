@@ -103,8 +103,7 @@ impl Fields {
         let further = self.object("rest", ["Further fields", "其他字段"])?;
         let whole = serde_json::Value::from(further.clone());
         if let Some(key) = reserved.into_iter().find(|key| whole.pointer(&format!("/{key}")).is_some()) {
-            let english =
-                "Remove this key from the further fields. It has a field of its own, or the registry sets it.";
+            let english = "Remove this key from the additional fields. It has its own field, or the registry sets it.";
             return Err(
                 Failure::invalid(english, "请从其他字段中删除此键：它有专门的输入框，或由注册中心设置。").about(key)
             );
@@ -123,7 +122,7 @@ impl Fields {
             Purpose::Change => basis::check(visit, &stored.state(), &self.state()),
             _ if !(1..=VERSION_CHARS_MAX).contains(&number.len()) || !number.chars().all(is_legal) => {
                 Err(Failure::invalid(
-                    "A version has 1 to 64 ASCII letters, digits and the signs . _ - in all.",
+                    "A version must have 1 to 64 ASCII letters, digits and the characters . _ -",
                     "版本号为 1 到 64 个英文字母、数字或 . _ -。",
                 ))
             }

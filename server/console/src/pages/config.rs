@@ -64,7 +64,7 @@ pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
     let configs = visit.host.configs()?;
     configs.look(&key).await;
     if configs.cache.get(&key).is_none() {
-        return Err(Failure::absent("This configuration is deleted already.", "此配置已被删除。"));
+        return Err(Failure::absent("This configuration has already been deleted.", "此配置已被删除。"));
     }
     if let Some(question) = ask_before_deletion(visit, std::slice::from_ref(&key))? {
         return Ok(question);

@@ -137,7 +137,7 @@ pub(super) fn ask_before_deletion(visit: &Visit<'_>, keys: &[ConfigKey]) -> Resu
         }
         subject
     };
-    let english = "Delete for all clients? The history keeps the contents.";
+    let english = "Delete for all clients? The history keeps the content.";
     let subjects: Vec<_> = keys.iter().map(subject).collect();
     Ok(ask_first(visit, english, "对所有客户端删除？内容保留在历史版本中。", &subjects))
 }

@@ -328,7 +328,7 @@ impl<'a> Draft<'a> {
     fn check_release(&self, visit: &Visit<'_>) -> Result<Option<LabelRule>, Failure> {
         if self.input.gray.is_given() && !self.input.beta_addresses.is_empty() {
             return Err(Failure::invalid(
-                "A release has either a rule or beta addresses. Empty one of them.",
+                "A release has either a rule or beta addresses. Clear one of the two fields.",
                 "灰度规则和 Beta 地址只能二选一，请清空其中一项。",
             ));
         }
@@ -337,7 +337,8 @@ impl<'a> Draft<'a> {
         let keeps_type = kind.is_empty() || self.stored.is_none() || *kind == old_kind;
         if !keeps_type || *other_notes != old_other_notes {
             return Err(Failure::invalid(
-                "A beta or gray release holds only a content. Change type, description, application and tags in a release to all.",
+                "A beta or gray release has only content. To change the type, description, application or tags, \
+                 publish to all clients.",
                 "Beta 和灰度发布只包含内容。格式、描述、应用和标签请在全量发布时修改。",
             ));
         }
@@ -345,7 +346,8 @@ impl<'a> Draft<'a> {
         let rule = self.input.gray.rule()?;
         if rule.is_some() {
             visit.host.configs()?.check_labels().map_err(|cause| {
-                let english = "A member or the database of this cluster cannot hold gray releases. Use a beta.";
+                let english =
+                    "A member or the database of this cluster does not support gray releases. Use a beta release.";
                 Failure::invalid(english, "此集群的某个成员或数据库不支持灰度发布，请改用 Beta。").because(cause)
             })?;
         }

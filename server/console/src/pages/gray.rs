@@ -51,7 +51,8 @@ impl Typed {
         let rule = LabelRule::new(&self.name, priority, &self.expression);
         labels::check_name(&rule.name).map_err(|_| {
             Failure::invalid(
-                "The name of a gray release has 1 to 128 letters, digits and the signs _ - . : in all. It is not beta or tag_….",
+                "The name of a gray release must have 1 to 128 letters, digits and the characters _ - . : and must \
+                 not be beta or tag_….",
                 "灰度名称为 1 到 128 个字母、数字或 _ - . :，且不能是 beta 或以 tag_ 开头。",
             )
         })?;
@@ -79,7 +80,7 @@ pub(super) fn labels_of(listener: &Listener) -> Value {
 }
 
 fn ended() -> Failure {
-    Failure::absent("This release has ended already.", "该发布已结束。")
+    Failure::absent("This release has already ended.", "该发布已结束。")
 }
 
 /// The question before a release is stopped. It shows the content that the release has now, which a colleague may have replaced.

@@ -121,7 +121,8 @@ pub(super) async fn hand_back(visit: &Visit<'_>) -> Outcome {
     if !instance.enabled && is_registered_online() == Some(true) {
         subject.note("It goes online again.", "它将重新上线。");
     }
-    let english = "Remove the operator's changes? Weight, state and metadata become what the client has registered.";
+    let english = "Remove the operator's changes? The weight, state and metadata return to the values that the client \
+         registered.";
     if let Some(question) =
         ask_first(visit, english, "撤销运维修改？权重、状态和元数据将恢复为客户端注册的值。", &[subject])
     {

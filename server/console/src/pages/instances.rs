@@ -102,7 +102,7 @@ pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
         }
         "healthy" | "unhealthy" => {
             if present.ephemeral || !visit.host.naming().get(&id).is_some_and(|it| it.read().is_unchecked(&key)) {
-                let english = "Health can be set only for a persistent instance whose cluster has no check.";
+                let english = "Health can be set only for a persistent instance whose cluster has no health check.";
                 return Err(Failure::invalid(english, "只有所在集群不做健康检查的持久实例才能手动设置健康状态。"));
             }
             naming.set_health(&id, key, action == "healthy").await?;
@@ -141,13 +141,13 @@ fn ask_before_offline(visit: &Visit<'_>, id: &ServiceId, instance: &Instance) ->
     }
     let [english, chinese] = match visit.host.naming_service().has_later_rules() {
         true => [
-            "Take this instance offline? Clients stop sending requests to it. Its address stays offline until an operator takes it \
-             online, even if it registers again.",
+            "Take this instance offline? Clients stop sending requests to it. Its address stays offline until an \
+             operator brings it online, even if it registers again.",
             "下线此实例？客户端将不再向它发送请求。即使重新注册，该地址也会保持下线，直到运维人员将其上线。",
         ],
         false => [
-            "Take this instance offline? Clients stop sending requests to it, but only until it registers again: the cluster has a \
-             member of Nacos 1.4.",
+            "Take this instance offline? Clients stop sending requests to it. Because the cluster has a Nacos 1.4 \
+             member, this lasts only until the instance registers again.",
             "下线此实例？客户端将不再向它发送请求。由于集群中有 Nacos 1.4 成员，它重新注册后会再次上线。",
         ],
     };

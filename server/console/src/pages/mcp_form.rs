@@ -99,7 +99,7 @@ pub(super) async fn store(visit: &Visit<'_>) -> Outcome {
     typed.check(visit, &before, &stored.as_ref().map(mcp::versions).unwrap_or_default())?;
     let Some(stored) = stored else {
         visit.host.naming_service().check_parameter(Parameter::McpName, &release.server.name).map_err(|cause| {
-            let english = "This name is too long or has an illegal sign. ASCII letters, digits, _ and - are safe.";
+            let english = "This name is too long or has an illegal character. Use ASCII letters, digits, _ and -.";
             Failure::invalid(english, "名称过长或含有非法字符，请使用英文字母、数字、_ 和 -。").because(cause)
         })?;
         let id = registries.create_mcp_server(release, &visit.source()).await?;

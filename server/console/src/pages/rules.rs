@@ -16,7 +16,7 @@ use crate::visit::Visit;
 pub(super) fn check_name(key: &ConfigKey) -> Result<(), Failure> {
     let [data_id, group, namespace] = key.parts();
     validate::tenant(&namespace).and_then(|()| validate::names(&data_id, &group)).map_err(|cause| {
-        let english = "Data ID, group and namespace are made of letters, digits and the signs _ - . : without blanks.";
+        let english = "A data ID, a group and a namespace may contain only letters, digits and the characters _ - . :";
         Failure::invalid(english, "Data ID、分组和命名空间只能包含字母、数字和 _ - . :，不能有空格。").because(cause)
     })
 }
@@ -30,17 +30,17 @@ pub(super) fn check(visit: &Visit<'_>, key: &ConfigKey, formal: &Formal) -> Resu
     let rules = [
         (
             is_legal(Parameter::DataId, &data_id),
-            "A data ID has at most 256 ASCII letters, digits and the signs _ - . : in all.",
+            "A data ID may have at most 256 ASCII letters, digits and the characters _ - . :",
             "Data ID 最多 256 个字符，只能包含英文字母、数字和 _ - . :。",
         ),
         (
             is_legal(Parameter::Group, &group),
-            "A group has at most 128 ASCII letters, digits and the signs _ - . : in all.",
+            "A group may have at most 128 ASCII letters, digits and the characters _ - . :",
             "分组最多 128 个字符，只能包含英文字母、数字和 _ - . :。",
         ),
         (
             validate::content(&formal.content).is_ok(),
-            "A content must not be blank, and has at most 10 MiB.",
+            "The content must not be blank, and may have at most 10 MiB.",
             "内容不能为空，且不能超过 10 MiB。",
         ),
         (
@@ -71,7 +71,7 @@ pub(super) fn check(visit: &Visit<'_>, key: &ConfigKey, formal: &Formal) -> Resu
 pub(super) fn check_addresses(addresses: &str) -> Result<(), Failure> {
     if let Some(wrong) = addresses.split(',').map(str::trim).find(|it| !it.is_empty() && it.parse::<IpAddr>().is_err())
     {
-        let english = "A beta takes IP addresses without ports, with commas between them.";
+        let english = "A beta release needs IP addresses without ports, separated by commas.";
         return Err(Failure::invalid(english, "Beta 只接受不带端口的 IP 地址，多个地址用逗号分隔。").about(wrong));
     }
     validate::note("", Some(addresses), 1024)

@@ -39,7 +39,7 @@ pub(super) fn picked(visit: &Visit<'_>, action: Action) -> Result<Vec<ConfigKey>
     let mut keys = existing(visit)?;
     if keys.len() != count {
         return Err(Failure::absent(
-            "A selected configuration is gone, or you may not see it. Select again.",
+            "A selected configuration no longer exists, or you may not read it. Select again.",
             "所选配置已不存在，或您无权查看。请重新选择。",
         ));
     }

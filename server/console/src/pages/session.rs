@@ -54,10 +54,10 @@ pub(crate) async fn identify(visit: &mut Visit<'_>) -> Result<Option<(String, i6
     if visit.given("login_password_again").is_some() {
         let password = new_password(visit, "login_password")?;
         if password == DEFAULT_USER {
-            return Err(Failure::invalid("Everybody knows this password.", "这是众所周知的默认密码。"));
+            return Err(Failure::invalid("This password is publicly known.", "这是众所周知的默认密码。"));
         }
         if !auth.set_up_admin(password, visit.asker(), visit.request.is_operator).await? {
-            return Err(Failure::invalid("The first password is set already.", "初始密码已经设置过了。"));
+            return Err(Failure::invalid("The first password has already been set.", "初始密码已经设置过了。"));
         }
     }
     let user = match auth.identify(credentials(visit, None, Some((name, visit.raw("login_password"))))).await {

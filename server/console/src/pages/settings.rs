@@ -98,7 +98,8 @@ pub(super) async fn create(visit: &Visit<'_>) -> Outcome {
     let group = visit.field("of_group", ["The group", "分组"], 1, NAME_CHARS_MAX)?;
     let id = naming.service(namespace, group, name).map_err(|cause| {
         Failure::invalid(
-            "A service has no blanks, Chinese characters, @@ or ## in its name. A group has ASCII letters, digits and _ - . : alone.",
+            "A service name must not contain spaces, Chinese characters, @@ or ##. A group may contain only ASCII \
+             letters, digits and _ - . :",
             "服务名不能包含空格、汉字、@@ 或 ##。分组只能包含英文字母、数字和 _ - . :。",
         )
         .because(cause)
@@ -130,7 +131,7 @@ pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
     let id = service(visit, Action::Write)?;
     if !visit.host.naming().absent_offline(&id).is_empty() {
         return Err(Failure::invalid(
-            "This service lists offline instances that are not registered. Take them online first.",
+            "This service lists offline instances that are not registered. Bring them online first.",
             "此服务仍有未注册的已下线实例，请先将它们上线。",
         ));
     }
@@ -151,12 +152,12 @@ pub(super) async fn save_check(visit: &Visit<'_>) -> Outcome {
     let name = visit.field("cluster", ["The cluster", "集群名"], 1, NAME_CHARS_MAX)?;
     let known = naming.read().get(&id).ok_or_else(Failure::unregistered)?.read().clusters.get(name).cloned();
     if known.is_some() && visit.given("of") == Some("") {
-        let english = "This cluster exists already. Change its check in its own row.";
+        let english = "This cluster already exists. Change its health check in its own row.";
         return Err(Failure::invalid(english, "该集群已存在，请在它所在的行修改健康检查。").about(name));
     }
     validate::cluster_name_syntax(name).map_err(|_| {
         Failure::invalid(
-            "The name of a cluster has ASCII letters, digits and - alone.",
+            "The name of a cluster may contain only ASCII letters, digits and -.",
             "集群名只能包含英文字母、数字和 -。",
         )
     })?;
@@ -200,7 +201,7 @@ fn typed_checker(visit: &Visit<'_>, known: &HealthChecker) -> Result<HealthCheck
             };
             let new_headers = edited("headers", &headers)?;
             if let Some(wrong) = new_headers.as_deref().and_then(unusable_header) {
-                let english = "A header is NAME:VALUE, with | between several.";
+                let english = "Write a header as NAME:VALUE, and separate several headers with |.";
                 return Err(Failure::invalid(english, "请求头的格式为 名称:值，多个用 | 分隔。").about(wrong));
             }
             let path = edited("path", &path)?.unwrap_or(path);
@@ -217,6 +218,6 @@ fn typed_checker(visit: &Visit<'_>, known: &HealthChecker) -> Result<HealthCheck
             }
             HealthChecker::Mysql { user: optional("user", user)?, pwd, cmd: optional("query", cmd)? }
         }
-        _ => return Err(Failure::invalid("There is no such kind of check.", "没有此类健康检查。")),
+        _ => return Err(Failure::invalid("There is no such kind of health check.", "没有此类健康检查。")),
     })
 }

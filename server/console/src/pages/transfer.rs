@@ -50,7 +50,8 @@ async fn ids(visit: &Visit<'_>) -> Result<Vec<i64>, Failure> {
         let search = Search { tenant: visit.namespace(), ..Search::default() };
         if visit.configs()?.summaries(search, 1, 1).await?.total_count == 0 {
             return Err(Failure::absent(
-                "This namespace has no configuration with a content for all clients. Betas and gray releases are not copied.",
+                "This namespace has no configuration that is published to all clients. Beta and gray releases are \
+                 not copied.",
                 "此命名空间没有正式发布的配置。Beta 和灰度发布不会被复制。",
             ));
         }
@@ -58,7 +59,7 @@ async fn ids(visit: &Visit<'_>) -> Result<Vec<i64>, Failure> {
     for key in &keys {
         let id = visit.host.configs()?.store.detail(key).await?.and_then(|detail| detail.id.parse::<i64>().ok());
         let absent =
-            || Failure::absent("It has no content for all clients.", "没有正式发布的内容。").about(&title(key));
+            || Failure::absent("It is not published to all clients.", "没有正式发布的内容。").about(&title(key));
         ids.push(id.ok_or_else(absent)?);
     }
     Ok(ids)
@@ -136,8 +137,8 @@ pub(super) async fn clone(visit: &Visit<'_>) -> Outcome {
     let existing = target.check(visit, &parts).await?;
     if policy == Policy::Replace && !existing.is_empty() {
         let english = format!(
-            "Overwrite these configurations in {label}? They lose their content, type, description, application and tags. \
-             Their betas and gray releases stay."
+            "Overwrite these configurations in {label}? They lose their content, type, description, application and \
+             tags. Their beta and gray releases stay."
         );
         let chinese =
             format!("覆盖 {label} 中的这些配置？其内容、格式、描述、应用和标签将被替换，Beta 和灰度发布保持不变。");

@@ -91,7 +91,9 @@ fn of_gray(mut row: Named, is_embedded: bool) -> anyhow::Result<(&'static str, N
     let rule = rule.filter(|rule| is_embedded || rule.is_beta() || LabelRule::of_tag(&rule.clients).is_none());
     let rule = rule.with_context(|| {
         let data_id = take(&mut row, "data_id");
-        format!("this database has no place for the gray release {name:?} of {data_id:?}: it lacks the table {GRAY}")
+        format!(
+            "this database cannot store the gray release {name:?} of {data_id:?}, because it lacks the table {GRAY}"
+        )
     })?;
     let (table, column) = if rule.is_beta() { (BETA, "beta_ips") } else { (TAG, "tag_id") };
     row.insert(column.to_owned(), rule.clients.into());

@@ -117,7 +117,7 @@ impl Refill {
         if let Some(Value::Text(name)) = at("username").filter(|_| table == "users").map(|at| &values[at])
             && !self.users.insert(Arc::clone(name))
         {
-            tracing::warn!(?name, "the backup has this user more than once; the first password counts");
+            tracing::warn!(?name, "the backup contains this user more than once; the first password is restored");
             return Ok(());
         }
         if !self.conversion.row(table, self.columns.iter().map(|(name, _)| name.as_str()), &mut values)? {
@@ -129,7 +129,9 @@ impl Refill {
             match column {
                 Some(_) => row.push(value),
                 None if matches!(value, Value::Null) || value == Value::from("") => {}
-                None => bail!("this database has no place for {name:?} of {table}: restore to a schema that has"),
+                None => {
+                    bail!("this database cannot store {name:?} of {table}: restore to a database with a newer schema")
+                }
             }
             self.bytes += bytes;
         }

@@ -149,15 +149,16 @@ pub(super) async fn within<T, E: Into<Failure>>(
     limit: Duration,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, Failure> {
-    let late = |_| Failure::Broken(format!("the database did not answer within {} s", limit.as_secs_f32()));
+    let late = |_| Failure::Broken(format!("the database did not respond within {} s", limit.as_secs_f32()));
     timeout(limit, work).await.map_err(late)?.map_err(Into::into)
 }
 
 /// An error of TLS, with the way out if it is about a certificate that the command-line clients would take.
 pub(super) fn advised(error: &dyn std::fmt::Display) -> String {
     const FAULTS: [&str; 4] = [OLD_CERTIFICATE, "CaUsedAsEndEntity", "NotValidForName", "not valid for name"];
-    const ADVICE: &str = ". The server needs an X.509 v3 certificate that names its host and is no authority; \
-        `openssl req` makes one with `-addext subjectAltName=DNS:HOST -addext basicConstraints=CA:FALSE`";
+    const ADVICE: &str = ". The server needs an X.509 v3 certificate that contains its host name and is not a CA \
+        certificate; `openssl req` creates one with `-addext subjectAltName=DNS:HOST -addext \
+        basicConstraints=CA:FALSE`";
     let said = error.to_string();
     if FAULTS.iter().any(|fault| said.contains(fault)) { said + ADVICE } else { said }
 }

@@ -144,7 +144,8 @@ impl Servers {
             for (place, pool) in all.iter().enumerate() {
                 match prepare(pool).await {
                     Ok(Prepared { layout, tls, refusal: None }) => {
-                        info!(server = pool.address, tls, tables = %layout, "configurations are kept in this database");
+                        info!(server = pool.address, tls, tables = %layout, "configurations are stored in this \
+                            database");
                         return Ok((Servers { all, state: Mutex::new((place, None)) }, layout));
                     }
                     Ok(Prepared { layout, refusal: Some(failure), .. }) => {
@@ -157,7 +158,7 @@ impl Servers {
             if !failures.may_end {
                 let Some((place, layout)) = standby else { return Err(failures.into_error()) };
                 let why = failures.reasons.join("; ");
-                warn!(why, "no database takes writes; this node starts with what a read-only one has");
+                warn!(why, "no database accepts writes; this node starts with the data of a read-only database");
                 let trouble = Trouble { why, is_unreachable: false };
                 return Ok((Servers { all, state: Mutex::new((place, Some(trouble))) }, layout));
             }
@@ -194,7 +195,7 @@ impl Servers {
                 outcome => return outcome,
             };
             if warning.is_due() {
-                warn!(%error, "this node tries again to read the database");
+                warn!(%error, "this node retries reading the database");
             }
             sleep(RETRY).await;
         }
@@ -220,9 +221,9 @@ impl Servers {
             let before = std::mem::replace(&mut self.state.lock().1, trouble.clone());
             match (before, trouble) {
                 (None, Some(Trouble { why, .. })) => {
-                    warn!(why, "no database takes writes; what is known is still served")
+                    warn!(why, "no database accepts writes; this node still serves the data that it has read")
                 }
-                (Some(_), None) => info!("a database takes writes again"),
+                (Some(_), None) => info!("a database accepts writes again"),
                 _ => {}
             }
         }
@@ -238,7 +239,7 @@ impl Servers {
         for (place, result) in join_all(probed).await {
             let server = &self.all[place].address;
             let Err(failure) = result else {
-                warn!(server, why, "another database is used now");
+                warn!(server, why, "this node has switched to another database");
                 self.state.lock().0 = place;
                 return None;
             };

@@ -93,7 +93,7 @@ impl Target {
             match Conn::new(options).await {
                 Err(error) if is_of_tls(&error) && self.plain.is_some() => {}
                 Err(error) if is_of_tls(&error) => {
-                    let why = format!("db.url requires TLS, which fails: {}", advised(&error));
+                    let why = format!("db.url requires TLS, but the TLS connection failed: {}", advised(&error));
                     return Err(DatabaseError::Failed(why).into());
                 }
                 opened => return Ok(opened?),

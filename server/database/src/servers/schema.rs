@@ -51,8 +51,8 @@ pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layo
     );
     if !missing.is_empty() {
         return Err(Failure::Refused(DatabaseError::Failed(format!(
-            "the database has tables of Nacos, so this node creates none, but it lacks {}: add that from the schema of \
-             Nacos 1.4 or later, or let the user read it",
+            "the database already has Nacos tables, but it lacks {}: add what is missing from the schema of Nacos \
+             1.4 or later, or let the database user read it",
             missing.join(", ")
         ))));
     }
@@ -121,7 +121,7 @@ pub(super) async fn recognise_or_create(connection: &mut Connection) -> Result<L
         })?;
     if recognise(connection).await?.is_none() {
         connection.run(if is_postgres { POSTGRES } else { MYSQL }).await?;
-        tracing::info!("the database was empty: the tables and the user nacos are created");
+        tracing::info!("the database was empty, so this node created the tables and the user nacos");
     }
     connection.end(Ok(())).await?;
     connection.silence = silence;

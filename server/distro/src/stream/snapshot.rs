@@ -83,7 +83,9 @@ pub(crate) fn read(lists: &[u8], take: impl Fn(ServiceId, Vec<Instance>) + Sync)
         Ok(List { namespace, name, put }) => {
             take(ServiceId::new(namespace, name), put.into_iter().map(received).collect());
         }
-        Err(error) => tracing::warn!(%error, "a list cannot be read; its checksum will repair that"),
+        Err(error) => {
+            tracing::warn!(%error, "an instance list cannot be read; the next exchange of checksums repairs this")
+        }
     });
     Ok(count)
 }

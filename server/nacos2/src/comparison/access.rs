@@ -111,15 +111,16 @@ fn compare_logins(own: Own<'_>, address: &str, there: Logins, version: Option<Ve
     };
     if let Some((key, _, _, effect)) = differing(false) {
         let text = format!(
-            "the member {address} requires authentication, and this node would serve its data to anybody: set {key}=true. A \
-             flag of the JVM or a variable may set it at that member"
+            "the member {address} requires authentication, but this node would serve its data to anybody: set \
+             {key}=true. On that member, a JVM flag or an environment variable may set this key"
         );
         return Some(Finding::differs(Topic::Authentication, effect, text));
     }
     if let Some((key, ..)) = differing(true) {
         let text = format!(
-            "this node requires authentication ({key}), and the member {address} does not, so anybody can read the data \
-             there, and callers without credentials would fail here: give all members the same setting"
+            "this node requires authentication ({key}), but the member {address} does not. Anybody can read the data \
+             on that member, and callers without credentials would fail on this node: give all members the same \
+             setting"
         );
         return Some(Finding::differs(Topic::Authentication, Effect::Lockout, text));
     }
@@ -135,8 +136,8 @@ fn key_finding(own: Own<'_>, address: &str, is_same_key: bool) -> Finding {
         None => (KEY, Effect::Rollout),
     };
     let text = format!(
-        "the member {address} has another signing key, so the tokens of each node would fail at the other: give this node \
-         its {key}"
+        "the member {address} has another signing key, so each node would reject the tokens of the other: copy that \
+         member's {key} to this node"
     );
     Finding::differs(Topic::SigningKey, effect, text)
 }

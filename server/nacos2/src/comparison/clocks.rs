@@ -68,7 +68,7 @@ pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Vec<Finding> {
         let (effect, consequence) = match does_split {
             true => (
                 if is_large { Effect::Refusal } else { Effect::Warning },
-                ", so official members would ignore publishes",
+                ", so Nacos members would ignore published configurations",
             ),
             false => (Effect::Warning, ""),
         };
@@ -78,7 +78,7 @@ pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Vec<Finding> {
     let mut findings = Vec::new();
     if ahead_ms.abs() >= SKEW_WARNED_MS {
         let (seconds, side) = (ahead_ms.abs() / 1000, if ahead_ms > 0 { "ahead of" } else { "behind" });
-        let what = format!("the clock of the member {address} is {seconds} s {side} that of this node");
+        let what = format!("the clock of the member {address} is {seconds} s {side} the clock of this node");
         findings.push(finding(ahead_ms.abs() >= SKEW_REFUSED_MS, what, "synchronise the clocks of both hosts"));
     }
     // Without a zone in its URL, this node follows the members.
@@ -88,11 +88,11 @@ pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Vec<Finding> {
         && let Some([there, here]) = offsets_of_row(own, member).await.filter(|[there, here]| there != here)
     {
         let what = format!(
-            "the member {address} dates rows at {}, and this node at {}",
+            "the member {address} writes timestamps in the time zone {}, but this node uses {}",
             offset_text(there),
             offset_text(here)
         );
-        findings.push(finding(true, what, "give db.url the serverTimezone of the members, or none"));
+        findings.push(finding(true, what, "set the same serverTimezone in db.url as the members, or remove it"));
     }
     if findings.is_empty() && does_split {
         findings.push(Finding::Agrees(Topic::Clock));

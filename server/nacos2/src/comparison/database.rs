@@ -81,9 +81,11 @@ pub(super) async fn compare_by_profile(own: Own<'_>, address: &str, profile: &Pr
     match (Storage::of(own.settings), profile.storage) {
         (Storage::Nowhere, _) | (_, Storage::Nowhere) => return Some(Vec::new()),
         (Storage::Embedded, Storage::Embedded) => return Some(vec![Finding::Agrees(Topic::Database)]),
-        (Storage::Embedded, Storage::Server) => return other_database("has a database server, and this node has none"),
+        (Storage::Embedded, Storage::Server) => {
+            return other_database("uses a database server, but this node does not");
+        }
         (Storage::Server, Storage::Embedded) => {
-            return other_database("has the embedded database, and this node a server");
+            return other_database("uses the embedded database, but this node uses a database server");
         }
         (Storage::Server, Storage::Server) => {}
     }
@@ -93,7 +95,7 @@ pub(super) async fn compare_by_profile(own: Own<'_>, address: &str, profile: &Pr
     };
     match test {
         MarkTest::SameDatabase => Some(vec![Finding::Agrees(Topic::Database)]),
-        MarkTest::OtherDatabase => other_database("does not read a row that this node has just written"),
+        MarkTest::OtherDatabase => other_database("cannot read a row that this node has just written"),
         MarkTest::NoResponse => None,
         MarkTest::NotWritten => {
             let Some(member) = survey::ask(own.settings, address).await else { return Some(Vec::new()) };
@@ -112,7 +114,7 @@ pub(super) async fn compare_by_sample(own: Own<'_>, member: &Seen) -> Option<Fin
             return Some(Finding::Agrees(Topic::Database));
         }
         Some((Sample { names: [data_id, ..], .. }, _)) => {
-            format!("does not have the configuration {data_id:?} as this node's database has it")
+            format!("has another version of the configuration {data_id:?} than this node's database")
         }
         None if is_empty(own).await? && has_configs(own, member).await && is_empty(own).await? => {
             "has configurations, and this node's database has none".to_owned()
@@ -150,7 +152,7 @@ pub(super) async fn use_by_others(database: Option<Option<&Database>>, members: 
     };
     let others = "SELECT 1 FROM information_schema.processlist WHERE db = DATABASE() AND id <> CONNECTION_ID() LIMIT 1";
     let is_unused = members.iter().any(|member| member.is_ready) && database.query(sql(others)).await.ok()?.is_empty();
-    let text = "this node's database shows no connection of another member: make sure that it is theirs, and no copy. A \
-                proxy or another database user hides them too";
+    let text = "this node's database shows no connection from another member: make sure that the members use this \
+        database, and not a copy. A proxy or a different database user also hides their connections";
     is_unused.then(|| Finding::differs(Topic::Database, Effect::Warning, text.to_owned()))
 }

@@ -54,12 +54,12 @@ pub(super) async fn test(own: Own<'_>, database: &Database, address: &str) -> Ma
             .bind(&*name)
             .bind(&*data_id);
     if let Err(error) = database.write(vec![insertion]).await {
-        tracing::debug!(%error, "the database cannot be compared by a mark");
+        tracing::debug!(%error, "the databases cannot be compared with a marker row");
         return MarkTest::NotWritten;
     }
     let outcome = ask_for_mark(own, address, &name).await;
     if let Err(error) = database.write(vec![deletion(&data_id)]).await {
-        tracing::debug!(%error, "a mark stays in the database until the next comparison");
+        tracing::debug!(%error, "a marker row stays in the database until the next comparison");
     }
     outcome
 }

@@ -62,7 +62,11 @@ pub struct Difference {
 impl Difference {
     /// The message of a node that stops because of this difference.
     pub fn refusal(&self) -> String {
-        format!("{}. While all members change one by one, {} lets this node start", self.text, self.topic.line())
+        format!(
+            "{}. To change this setting on one member after another, {} lets this node start",
+            self.text,
+            self.topic.line()
+        )
     }
 }
 
@@ -184,8 +188,8 @@ impl<'a> Own<'a> {
             return Finding::Agrees(Topic::Version);
         }
         let text = format!(
-            "the member {address} responds as Nacos {version} and this node as {own}, so clients meet different rules: give \
-             all members the same {KEY}"
+            "the member {address} emulates the API of Nacos {version}, but this node emulates {own}, so clients \
+             would get different behaviour: give all members the same {KEY}"
         );
         Finding::differs(Topic::Version, Effect::Rollout, text)
     }

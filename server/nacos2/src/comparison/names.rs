@@ -17,7 +17,8 @@ const LISTED_MAX: usize = 256;
 pub(super) fn listed_twice(settings: &Settings) -> Option<Finding> {
     let alias = lookup::own_aliases(settings).pop()?;
     let text = format!(
-        "the member list names this node twice, as {} and as {alias}: keep only the line that the other members have",
+        "the member list contains this node twice, as {} and as {alias}: keep only the line that the other members \
+         have",
         settings.address()
     );
     Some(Finding::differs(Topic::MemberList, Effect::Refusal, text))
@@ -43,8 +44,8 @@ pub(super) async fn compare(own: Own<'_>, member: &Seen) -> Option<Finding> {
     for (name, places) in &only_here {
         if let Some((its_name, _)) = only_there.iter().find(|(_, its)| its.iter().any(|it| places.contains(it))) {
             let text = format!(
-                "the member {} lists {its_name}, which this node calls {name}, so they would disagree about the members: \
-                 write {its_name} into this node's member list",
+                "the member {} lists {its_name}, which this node lists as {name}, so the nodes would disagree about \
+                 the members: write {its_name} into this node's member list",
                 member.address
             );
             return Some(Finding::differs(Topic::MemberList, Effect::Refusal, text));

@@ -48,7 +48,7 @@ const PERIOD: Duration = Duration::from_millis(200);
 const REMINDER: Duration = Duration::from_secs(30);
 /// The word in the id of the new cluster, and in the name of the former folder.
 const REASON: &str = "finish";
-const CANCEL: &str = "cancel `tandem-server finish` at all members (docs/move-from-nacos.md)";
+const CANCEL: &str = "cancel `tandem-server finish` on all members (docs/move-from-nacos.md)";
 
 /// The result of one request for the state of another member.
 struct Peer {
@@ -87,7 +87,7 @@ impl Membership {
             };
             match step.await {
                 Ok(Some(awaited)) if reminder.is_due() => warn!("`tandem-server finish` waits for {awaited}"),
-                Err(error) if reminder.is_due() => warn!("`tandem-server finish` cannot go on: {error:#}"),
+                Err(error) if reminder.is_due() => warn!("`tandem-server finish` cannot continue: {error:#}"),
                 _ => {}
             }
         }
@@ -111,7 +111,7 @@ impl Membership {
         };
         let awaited = match progress.stage {
             Asked => {
-                awaited(&|it| !matches!(it.stage, Some(Asked | Frozen)), "to run, and to get that command as well")
+                awaited(&|it| !matches!(it.stage, Some(Asked | Frozen)), "to run, and to receive the same command")
             }
             Frozen if peers.iter().any(|it| it.stage >= Some(Decided)) => {
                 progress.is_first = false;
@@ -132,7 +132,7 @@ impl Membership {
                 tasks::wait(|| clients::save(&settings.home, &self.protocol.distro.snapshot()?))?;
             }
             self.wants_restart.get_or_init(|| ());
-            tasks.fail("its cluster becomes an ordinary one, and it starts again for that".to_owned());
+            tasks.fail("the migration is being completed, and the node restarts for that".to_owned());
             return Ok(None);
         }
         self.groups.freeze().await;
@@ -178,13 +178,13 @@ pub async fn before_start(settings: &Settings) -> anyhow::Result<()> {
             return Ok(());
         }
         if reminder.is_due() {
-            info!("this node waits until the first member has started as an ordinary one");
+            info!("this node waits until the first member has restarted with Tandem's own replication");
         }
         tokio::time::sleep(PERIOD).await;
     }
     if groups.path().exists() {
         let former = groups.set_aside(REASON).with_context(|| format!("cannot move {}", groups.path().display()))?;
-        info!(former = %former.display(), "this node is a member of an ordinary cluster now");
+        info!(former = %former.display(), "the migration is complete, and this node uses Tandem's own replication");
     }
     progress.stage = Finished;
     progress.write(home)

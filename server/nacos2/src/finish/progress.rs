@@ -79,7 +79,8 @@ impl Progress {
         }
         let Some(version) = survey::remembered(home)?.map(|it| it.to_string()) else {
             bail!(
-                "{} is no member of a cluster of Nacos 2.x or 3.x: name the folder of one with --home DIR",
+                "{} is not a member of a Nacos 2.x or 3.x cluster: specify the home directory of a member with \
+                 --home DIR",
                 home.display()
             );
         };

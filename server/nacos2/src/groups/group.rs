@@ -163,7 +163,7 @@ impl Group {
         }
         let is_frozen = self.common.is_frozen.read().await;
         if *is_frozen {
-            return failed("`tandem-server finish` is under way".to_owned());
+            return failed("`tandem-server finish` is in progress".to_owned());
         }
         match self.raft.propose(machine::entry(&request)).await {
             Ok((_, applied)) => done(applied.data.into()),

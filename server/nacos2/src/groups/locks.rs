@@ -193,7 +193,8 @@ impl Groups {
             _ => group.send(request(key, operation)).await?,
         };
         let outcome = hessian::decode(&outcome).ok().and_then(|value| value.flag());
-        outcome
-            .ok_or_else(|| NamingError::Nacos(500, "the leader has not said whether the lock has changed".to_owned()))
+        outcome.ok_or_else(|| {
+            NamingError::Nacos(500, "the leader has not confirmed whether the lock has changed".to_owned())
+        })
     }
 }

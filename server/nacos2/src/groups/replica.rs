@@ -110,7 +110,7 @@ impl<R: Records> HostedState for GroupReplica<R> {
                 tracing::error!(group = R::GROUP, why, "persistent data is damaged on disk");
                 self.findings.lock().damage = Some(why);
             }
-            Err(error) => tracing::debug!(group = R::GROUP, %error, "the files are not verified this time"),
+            Err(error) => tracing::debug!(group = R::GROUP, %error, "the files could not be verified this time"),
             Ok(()) => {}
         }
     }

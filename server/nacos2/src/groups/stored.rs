@@ -112,7 +112,7 @@ impl Stored {
     /// If a node runs in it, the disk fails, or the data is of a newer release.
     pub fn read(folder: &Path) -> Result<Option<Self>> {
         let Some(version) = Self::version_in(folder)? else { return Ok(None) };
-        ensure!(!Self::is_in_use(folder), "a node runs in {}: stop it first", folder.display());
+        ensure!(!Self::is_in_use(folder), "a node is running in {}: stop it first", folder.display());
         let shown = Shown::default();
         let mut groups = vec![
             StoredGroup::replay::<Persistent>(folder, &shown)?,
@@ -140,8 +140,8 @@ impl Stored {
             for one in state.persistent.values() {
                 ensure!(
                     addresses.insert((&one.ip, one.port)),
-                    "the service {:?} has {:?}, port {}, in two clusters, and Nacos {version} holds one instance per \
-                     address: restore into a node of another kind",
+                    "the service {:?} has {:?}, port {}, in two clusters, but Nacos {version} stores only one \
+                     instance per address: restore to a node that is not in a Nacos 2.x or 3.x cluster",
                     id.name,
                     one.ip,
                     one.port

@@ -30,7 +30,7 @@ impl Records for SwitchRecord {
             Command::Write(pairs) => among(pairs.iter().map(|(key, value)| (key, value))),
             // Removed switches stay in force.
             Command::Delete(_) => Ok(None),
-            _ => bail!("an entry that official members cannot apply"),
+            _ => bail!("Nacos members cannot apply this entry"),
         }
     }
 

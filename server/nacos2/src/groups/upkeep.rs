@@ -30,7 +30,8 @@ impl ByAddress for Groups {
         self.tasks.clone().spawn("result of a health check", async move {
             // After a failure, the next check finds the same.
             let kept = self.keep_result(&id, &key, healthy, used).await;
-            tracing::info!(service = %id.name, ip = %key.ip, key.port, healthy, ?kept, "a health check found another health");
+            tracing::info!(service = %id.name, ip = %key.ip, key.port, healthy, ?kept, "a health check changed the \
+                health of an instance");
         });
     }
 }

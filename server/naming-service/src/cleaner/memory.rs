@@ -49,7 +49,7 @@ impl Memory {
     pub(super) fn load(file: Option<PathBuf>) -> Self {
         let read = |path: &PathBuf| {
             let parsed = serde_json::from_slice(&std::fs::read(path).ok()?);
-            parsed.inspect_err(|error| tracing::warn!(%error, "{} is damaged, and is made anew", path.display())).ok()
+            parsed.inspect_err(|error| tracing::warn!(%error, "{} is damaged, and is recreated", path.display())).ok()
         };
         Memory { remembered: Mutex::new(file.as_ref().and_then(read).unwrap_or_default()), file }
     }

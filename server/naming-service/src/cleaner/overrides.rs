@@ -112,7 +112,8 @@ impl Cleaning<'_> {
                 && !self.naming.is_registered(id, key)
         };
         if let Err(error) = writer.remove(id, &is_over).await {
-            tracing::debug!(service = %id.name, %error, "changes to instances that have gone are not removed yet");
+            tracing::debug!(service = %id.name, %error, "operators' changes to instances that no longer exist could \
+                not be removed yet");
             return false;
         }
         let left = self.naming.parts.registry.overrides(id).unwrap_or_default();

@@ -110,7 +110,10 @@ impl Sessions {
             self.take(way).await;
             match way {
                 Way::Table => tracing::info!("the instances of gRPC clients are replicated with their clients"),
-                _ => tracing::info!("a member lacks the table of clients, so this node sends heartbeats for its own"),
+                _ => tracing::info!(
+                    "a member does not support replicated gRPC clients, so this node sends heartbeats on behalf of \
+                     its gRPC clients"
+                ),
             }
         }
     }

@@ -111,7 +111,9 @@ fn url_at(instance: &str, path: &str) -> Option<Url> {
 pub fn unsafe_http_check(path: &str, headers: &str) -> Option<&'static str> {
     // A path that names a host cannot stay at both of these instances.
     if ["http://192.0.2.1", "http://192.0.2.2"].iter().any(|instance| url_at(instance, path).is_none()) {
-        return Some("the path of an HTTP health check must not name a host: the check goes to the instance");
+        return Some(
+            "the path of an HTTP health check must not contain a host, because the check always goes to the instance",
+        );
     }
     headers.trim().contains(['\r', '\n']).then_some("the headers of an HTTP health check must not contain a line break")
 }

@@ -365,7 +365,7 @@ impl HealthCheck {
             let InstanceKey { ip, port, cluster } = &check.key;
             let verdict = if outcome.verdict == Verdict::FailNow { "at once" } else { "by count" };
             tracing::info!(service = %service.id().name, %cluster, %ip, port, kind = ?check.kind,
-                healthy, verdict, "a health check changed the health");
+                healthy, verdict, "a health check changed the health of an instance");
         }
     }
 }

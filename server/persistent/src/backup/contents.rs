@@ -22,7 +22,7 @@ const SHOWN: [(&str, &str); 11] = [
     ("configurations", "config_info"),
     (BETA, "config_info_beta"),
     (TAGGED, "config_info_tag"),
-    ("former versions", "his_config_info"),
+    ("previous versions", "his_config_info"),
     ("namespaces", "tenant_info"),
     ("users", "users"),
     ("role assignments", "roles"),

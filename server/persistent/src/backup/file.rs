@@ -153,7 +153,7 @@ impl<'de> Visitor<'de> for Row {
                 "null" => Value::Null,
                 text if text.starts_with('"') => serde_json::from_str::<String>(text).map_err(A::Error::custom)?.into(),
                 other => Value::Integer(
-                    other.parse().map_err(|_| A::Error::custom("a value is neither a text nor a whole number"))?,
+                    other.parse().map_err(|_| A::Error::custom("a value is neither a string nor a whole number"))?,
                 ),
             });
         }
@@ -163,7 +163,7 @@ impl<'de> Visitor<'de> for Row {
 
 /// Passes on the pieces of a backup. They are right only if no error is returned.
 pub(super) fn read(input: &mut dyn BufRead, take: Take<'_>) -> anyhow::Result<Header> {
-    ensure!(input.fill_buf()?.starts_with(MAGIC), "it is no backup of Tandem, or is compressed or damaged");
+    ensure!(input.fill_buf()?.starts_with(MAGIC), "it is not a Tandem backup, or it is compressed or damaged");
     let (mut sum, mut line, mut header) = (Sha256::new(), Vec::new(), None);
     for number in 1u64.. {
         line.clear();
@@ -171,7 +171,7 @@ pub(super) fn read(input: &mut dyn BufRead, take: Take<'_>) -> anyhow::Result<He
         input.take(bytes_max).read_until(b'\n', &mut line)?;
         ensure!(line.len() as u64 != LINE_BYTES_MAX, "line {number} has more than {} MiB", LINE_BYTES_MAX >> 20);
         ensure!(line.len() as u64 != bytes_max, "it is damaged at line {number}, which is too long");
-        ensure!(line.ends_with(b"\n"), "it is cut short at line {number}");
+        ensure!(line.ends_with(b"\n"), "it is truncated at line {number}");
         let damaged = || format!("it is damaged at line {number}");
         match &header {
             None => {
@@ -187,12 +187,12 @@ pub(super) fn read(input: &mut dyn BufRead, take: Take<'_>) -> anyhow::Result<He
             Some(_) => match serde_json::from_slice(&line).with_context(damaged)? {
                 Mark::Table { table, columns } => take(Piece::Table(&table, &columns))?,
                 Mark::End { sha256 } if sha256 == hex(sum.clone()) => break,
-                Mark::End { .. } => bail!("it is not what was written: its checksum is wrong"),
+                Mark::End { .. } => bail!("it is damaged: its checksum is wrong"),
             },
         }
         sum.update(&line);
     }
-    ensure!(input.fill_buf()?.is_empty(), "something follows its end");
+    ensure!(input.fill_buf()?.is_empty(), "it has extra data after its end");
     header.context("it is empty")
 }
 

@@ -187,7 +187,8 @@ impl Source {
 pub async fn confirm(host: &RaftHost) -> anyhow::Result<Option<String>> {
     ensure!(
         host.has_served(),
-        "this node has not loaded its data, for which it needs a majority: stop it and back up its folder"
+        "this node has not loaded its data, because that needs a quorum: stop the node, and back up its home \
+         directory"
     );
     let is_confirmed = tokio::time::timeout(CONFIRMATION_MAX, host.is_current()).await == Ok(true);
     Ok((!is_confirmed).then(|| "no leader confirmed that the node had all changes".to_owned()))

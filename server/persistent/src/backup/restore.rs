@@ -35,7 +35,7 @@ pub fn restore(
     let is_unused =
         || Salvage::of(folder).is_ok_and(|it| it.damage.is_empty() && it.outline().is_ok_and(|it| !it.has_data));
     if !replaces && folder.exists() && !is_unused() {
-        bail!("{shown} has data: choose another --home, or add --force to set it aside");
+        bail!("{shown} has data: choose another --home, or add --force to move the data aside");
     }
     let mut is_server_changed = false;
     let seeded = folder.seed("restore", |database| {
@@ -48,9 +48,10 @@ pub fn restore(
         Ok(Seed { naming, format: FORMAT, entry: (1, 1), term: 1 })
     });
     seeded.map_err(|error| match is_server_changed {
-        true => {
-            error.context("the database server has the backup now, and the folder has not: repeat this with --force")
-        }
+        true => error.context(
+            "the backup was restored to the database server, but not to the home directory: repeat the command \
+                 with --force",
+        ),
         false => error,
     })
 }

@@ -153,7 +153,7 @@ impl Folder {
         reason: &str,
         fill: impl FnOnce(&Folder) -> anyhow::Result<()>,
     ) -> anyhow::Result<Option<PathBuf>> {
-        ensure!(!self.is_in_use(), "a node runs in {}: stop it first", self.0.display());
+        ensure!(!self.is_in_use(), "a node is running in {}: stop it first", self.0.display());
         let new = Folder(self.0.with_extension("unfinished"));
         let _ = fs::remove_dir_all(&new.0);
         private::folder(&new.0).with_context(|| format!("cannot make {}", new.0.display()))?;

@@ -49,7 +49,7 @@ pub(crate) fn open(folder: &Folder) -> Result<(Journal, Archive), StoreError> {
     if needed > 0 && !intact.iter().any(|meta| meta.last_included_index > needed || *meta == stored.snapshot) {
         let place = archive.place(needed);
         replay::make_snapshot(&archive, &log, &stored.snapshot).map_err(|error| error.at(&place))?;
-        tracing::warn!(path = %place.display(), "a damaged or missing snapshot was made again");
+        tracing::warn!(path = %place.display(), "a damaged or missing snapshot was rebuilt");
         metrics::repaired(Repair::Snapshot);
         damaged.retain(|(index, _)| *index != needed);
     }

@@ -91,7 +91,10 @@ pub(crate) fn up_to(archive: &Archive, log: &Journal, last: Index, database: &Pa
     match replay(base.as_ref(), &|index| log.entry(index), last, Some(database)) {
         Ok(state) => {
             for why in damage {
-                tracing::warn!(why, "a snapshot is damaged; the one before it and the log take its place");
+                tracing::warn!(
+                    why,
+                    "a snapshot is damaged; this node uses the previous snapshot and the Raft log instead"
+                );
             }
             Ok(state)
         }

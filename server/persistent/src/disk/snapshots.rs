@@ -28,8 +28,9 @@ pub(crate) fn intact(archive: &Archive, index: Index) -> Result<Snapshot, StoreE
         present.push(entry.map_err(failed)?.file_name().to_string_lossy().into_owned());
     }
     if let Some(name) = present.iter().find(|name| *name != META_FILE && !KNOWN.contains(&name.as_str())) {
-        let what =
-            format!("this program does not know the file {name:?}; move it away if it came by accident, or else");
+        let what = format!(
+            "this program does not know the file {name:?}; move it away if it was put there by accident, or else"
+        );
         return Err(StoreError::Newer(what).at(&snapshot.folder));
     }
     // The records of formats 1 and 2 have no checksum of their own.

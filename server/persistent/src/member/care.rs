@@ -56,7 +56,7 @@ impl RaftHost {
 
     pub(super) fn restart(&self, why: &str, tasks: &Tasks) {
         self.restart.get_or_init(|| why.to_owned());
-        tasks.fail(format!("{why}; it starts again to mend that"));
+        tasks.fail(format!("{why}; the node restarts to repair this"));
     }
 
     /// Watches until dropped.

@@ -82,18 +82,19 @@ impl RaftHost {
         if is_new {
             metrics::compared(now.1);
         }
-        let difference =
-            |peer| format!("the state of {} at entry {} differs from that of {peer}", group.raft.name(), own.index);
+        let difference = |peer| {
+            format!("the state of {} at entry {} differs from the state of {peer}", group.raft.name(), own.index)
+        };
         match verdict {
             Verdict::Differs(peer) if status.leader.as_ref().and_then(member).is_some() => {
                 let why = difference(peer);
                 if let Err(error) = std::fs::write(group.folder.difference(), &why) {
-                    error!(%error, "the difference cannot be noted for the next start");
+                    error!(%error, "the difference cannot be recorded for the next start");
                 }
                 return Some(why);
             }
             Verdict::Differs(peer) | Verdict::Undecided(peer) if is_new => {
-                warn!("{}; it is not known yet which is right", difference(peer));
+                warn!("{}; it is not known yet which state is correct", difference(peer));
             }
             _ => {}
         }

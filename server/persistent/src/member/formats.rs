@@ -50,7 +50,7 @@ impl Formats {
         let listed = listed(&self.members);
         let away = voters.voters().find(|voter| !listed.contains(voter))?;
         Some(format!(
-            "it needs data format {format}, and the voter {away} has not said which it has: start that member"
+            "it needs data format {format}, but the voter {away} has not reported its format: start that member"
         ))
     }
 }
@@ -59,11 +59,11 @@ fn obstacle(member: &Member, format: Format, is_in_force: bool, voters: &Configu
     let address = &member.address;
     match member.data_format() {
         Some(its) if its < format => {
-            Some(format!("it needs data format {format}, and the member {address} has {its}: upgrade that member"))
+            Some(format!("it needs data format {format}, but the member {address} has {its}: upgrade that member"))
         }
         None if !is_in_force && peer_of_member(member).is_some_and(|peer| voters.contains(&peer)) => Some(format!(
-            "it needs data format {format}, and the member {address} has not said which it has: start that member, \
-             or take it off the member list"
+            "it needs data format {format}, but the member {address} has not reported its format: start that member, \
+             or remove it from the member list"
         )),
         _ => None,
     }

@@ -39,12 +39,15 @@ enum Founding {
 impl Founding {
     fn of(peers: &[PeerLog]) -> Self {
         if let Some((peer, _)) = peers.iter().find(|(_, has_log)| *has_log == Some(true)) {
-            return Founding::Never(format!("{} has persistent data and lets this node into its group", peer.address));
+            return Founding::Never(format!(
+                "{} has persistent data, and will add this node to its Raft group",
+                peer.address
+            ));
         }
         let unknown: Vec<&Member> = peers.iter().filter(|(_, has_log)| has_log.is_none()).map(|it| &it.0).collect();
         if let Some(peer) = unknown.iter().find(|peer| peer.state.is_healthy()) {
             return Founding::Never(format!(
-                "{} did not say yet whether it has persistent data; it must have the same member list",
+                "{} has not reported yet whether it has persistent data; it must have the same member list",
                 peer.address
             ));
         }
@@ -53,7 +56,8 @@ impl Founding {
             false => {
                 let down: Vec<&str> = unknown.iter().map(|peer| &*peer.address).collect();
                 Founding::Never(format!(
-                    "{} must run, and may have persistent data; start every member, or list fewer",
+                    "{} must be running, because it may have persistent data; start every member, or shorten the \
+                     member list",
                     down.join(", ")
                 ))
             }
@@ -66,7 +70,7 @@ impl Founding {
         match (Founding::of(peers), met.iter().find(|peer| *peer.address < *me)) {
             (Founding::Never(why), _) => Founding::Never(why),
             _ if met.len() + 1 < size => {
-                Founding::Never(format!("{} of {size} nodes have met ({SIZE})", met.len() + 1))
+                Founding::Never(format!("{} of {size} nodes have been found ({SIZE})", met.len() + 1))
             }
             (_, Some(first)) => Founding::Never(format!("{} founds the group", first.address)),
             (founding, None) => founding,
@@ -121,7 +125,7 @@ impl RaftHost {
                 }
                 Founding::Never(obstacle) if obstacle != said && since.elapsed() >= FOUNDING_QUIET => {
                     match is_optional {
-                        true => tracing::info!(group, "this group has not begun: {obstacle}"),
+                        true => tracing::info!(group, "the Raft group has not been formed yet: {obstacle}"),
                         false => tracing::warn!(group, "persistent data is not served yet: {obstacle}"),
                     }
                     (said, since) = (obstacle, Instant::now());

@@ -137,7 +137,7 @@ impl RaftHost {
         let port = settings.port.saturating_sub(PORT_OFFSET as u16);
         let listener = (!settings.standalone).then(|| listener::listen(settings.listen, port)).transpose();
         let listener = listener.with_context(|| {
-            format!("cannot listen on port {port}, where members call each other (server.port less 1000)")
+            format!("cannot listen on port {port}, which members use to call each other (server.port - 1000)")
         })?;
         let identity = Arc::new(Identity::new(folder, Arc::clone(members)));
         Ok(RaftHost {

@@ -72,9 +72,9 @@ fn reason_to_stop(
     })?;
     let (address, folder) = (&peer.address, folder.path().display());
     Some(format!(
-        "this node has the data of another cluster ({own}) than the member {address} ({other}). To get that member's \
-         data, set this node's aside and start it again: `mv {folder} {folder}.{own}`. To keep this node's data, do \
-         that at the members of the other cluster, or correct the member list (docs/backup.md)"
+        "this node has the data of another cluster ({own}) than the member {address} ({other}). To use that member's \
+         data, move this node's data aside with `mv {folder} {folder}.{own}`, and start the node again. To keep this \
+         node's data, do the same on the members of the other cluster, or correct the member list (docs/backup.md)"
     ))
 }
 
@@ -120,7 +120,8 @@ impl Identity {
             if id.is_named() {
                 tracing::info!(%id, "this node belongs to the cluster");
                 if let Err(error) = self.folder.note_cluster(&id) {
-                    tracing::warn!(%error, "the id of the cluster is not stored yet; the next start takes it from the log");
+                    tracing::warn!(%error, "the cluster ID is not stored yet; the next start reads it from the Raft \
+                        log");
                 }
             }
             *own = Some(id);

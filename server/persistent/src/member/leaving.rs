@@ -37,7 +37,7 @@ impl RaftHost {
     pub async fn resign(&self) {
         let groups = self.groups.iter().filter(|_| self.members.secret().is_some());
         if timeout(RESIGN_MAX, join_all(groups.map(|group| self.leave_voters(&group.raft)))).await.is_err() {
-            warn!("this node could not leave the voters; the leader removes it later");
+            warn!("this node could not remove itself from the voters; the leader removes it later");
         }
     }
 

@@ -83,13 +83,13 @@ impl RaftHost {
         // A node that was away has outdated voters until the leader sends it the log.
         self.leader_elsewhere(raft).await.is_none().then(|| match self.members.secret() {
             Some(_) => format!(
-                "the Raft group has lost its quorum, and persistent data cannot change: the voters {gone} do not \
-                 run. Start them, or scale up again (docs/kubernetes.md)"
+                "the Raft group has lost its quorum, and persistent data cannot change: the voters {gone} are not \
+                 running. Start them, or scale up again (docs/kubernetes.md)"
             ),
             None => format!(
-                "the persistent data belongs to a cluster with {gone} (Raft ports), which the member list lacks, so \
-                 it has no majority. List them again; or, if they are lost or have moved, stop all nodes and run \
-                 `tandem-server recover` at one of them (docs/backup.md)"
+                "the persistent data belongs to a cluster with {gone} (Raft ports), but the member list lacks these \
+                 members, so there is no quorum. List them again. If they are lost or have moved, stop all nodes and \
+                 run `tandem-server recover` on one node (docs/backup.md)"
             ),
         })
     }
@@ -128,9 +128,9 @@ impl RaftHost {
             if let Some(leader) = other.filter(|_| apart >= APART_FOR) {
                 let (home, folder) = (&self.settings.home, self.identity.folder.path());
                 return tasks.fail(format!(
-                    "this node has persistent data of its own, and so have the other members, led by {leader}: they \
-                     cannot be joined. Stop the nodes whose persistent data is not needed, move {} \
-                     out of their home directories ({} here) and start them again",
+                    "this node has its own persistent data, and the other members, led by {leader}, have different \
+                     data. The two cannot be merged. Stop the nodes whose persistent data is not needed, move {} out \
+                     of their home directories ({} on this node), and start them again",
                     folder.strip_prefix(home).unwrap_or(folder).display(),
                     home.display()
                 ));
@@ -160,7 +160,11 @@ impl RaftHost {
                 && let Some(next) = self.next_successor(raft).await.filter(|_| stepping_down.is_due())
             {
                 let begun = raft.transfer(Some(next)).await;
-                tracing::info!(group = raft.name(), ?begun, "the leader steps down: most members send it no reports");
+                tracing::info!(
+                    group = raft.name(),
+                    ?begun,
+                    "the leader steps down, because most members send it no reports"
+                );
             }
             clock::next_tick(UPKEEP).await;
         }
@@ -179,8 +183,8 @@ impl RaftHost {
         };
         let (Some(leader), group) = (leader, raft.name()) else { return };
         match add_peer(&self.client, group, &leader, &self.me).await {
-            Ok(()) => tracing::info!(group, %leader, "added to the group"),
-            Err(error) => tracing::warn!(group, %leader, error, "not added to the group yet"),
+            Ok(()) => tracing::info!(group, %leader, "a member was added to the Raft group"),
+            Err(error) => tracing::warn!(group, %leader, error, "a member could not be added to the Raft group yet"),
         }
     }
 }
@@ -194,7 +198,8 @@ async fn let_go(raft: &RaftGroup, left: &[PeerId], known: &HashSet<PeerId>, leas
             return;
         }
         let removed = raft.change_peers(MembershipChange::Remove(peer.clone())).await;
-        tracing::info!(group = raft.name(), %peer, ?removed, "removed from the group: it left the member list");
+        tracing::info!(group = raft.name(), %peer, ?removed, "a member was removed from the Raft group, because it \
+            left the member list");
     }
 }
 

@@ -188,7 +188,7 @@ impl GroupMember {
                 Ok(_) if self.host.begin_serving() => break status.consensus_is_ready(),
                 // The host stops the node.
                 Ok(_) => {}
-                Err(error) => tracing::debug!(%error, "the data of the group is not applied here yet"),
+                Err(error) => tracing::debug!(%error, "this node has not applied the data of the Raft group yet"),
             }
             if matches!(self.before_jraft.blocked(), Some(Blocked::TooOld { .. })) {
                 // There may never be a leader, so the node serves everything that needs none.
@@ -196,13 +196,13 @@ impl GroupMember {
                 return false;
             }
             if let Some(why) = self.group.failure() {
-                tracing::error!(why, "this node left the group; persistent data is not served");
+                tracing::error!(why, "this node left the Raft group, and no longer serves persistent data");
                 return false;
             }
             tokio::time::sleep(begun.elapsed().clamp(CATCH_UP_MIN, CATCH_UP_MAX)).await;
         }
         let at = self.group.applied_index();
-        tracing::info!(leader = ?self.group.status().leader, applied = at, "persistent data is here");
+        tracing::info!(leader = ?self.group.status().leader, applied = at, "persistent data is loaded");
         true
     }
 }
@@ -215,7 +215,7 @@ impl LocalReplica for GroupMember {
     fn wait_until_applied(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             if tokio::time::timeout(APPLIED_MAX, self.group.read()).await.is_err() {
-                tracing::debug!("a write of another member is not applied here yet");
+                tracing::debug!("this node has not yet applied a write of another member");
             }
         })
     }

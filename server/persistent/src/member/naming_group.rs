@@ -120,11 +120,11 @@ impl GroupMember {
             _ if settings.storage == StorageSettings::Embedded || !self.replica.has_transactions() => {}
             // The next start finds that data in this home, as the other members did.
             Choice::Implied => {
-                self.host.restart("the other members use the embedded database in spite of db.url", tasks)
+                self.host.restart("the other members use the embedded database, although db.url is set", tasks)
             }
             _ => tracing::warn!(
-                "the embedded database has data, which is kept and not served while a database server is configured; \
-                 docs/backup.md says how to move it"
+                "the embedded database has data, which is kept but not served while a database server is configured; \
+                 see docs/backup.md for how to move it"
             ),
         }
     }

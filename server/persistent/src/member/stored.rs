@@ -65,7 +65,7 @@ impl Stored {
             return Stored { me, folder, store, archive }.claimed(settings);
         }
         let me = me.with_context(|| {
-            format!("{} cannot take part in consensus: its port would be that less 1000", settings.address())
+            format!("{} cannot take part in Raft, because its port must be above 1000", settings.address())
         })?;
         // Members from DNS may not have been found yet.
         let expects_others = settings.members.discovery.as_ref().is_some_and(|discovery| discovery.size > 1);
@@ -81,8 +81,9 @@ impl Stored {
     fn claimed(self, settings: &Settings) -> anyhow::Result<Self> {
         let written = self.store.write(&[]).map_err(anyhow::Error::new);
         let written = written.and_then(|()| Ok(self.folder.note_port(settings.port)?));
-        written
-            .with_context(|| format!("make room in {}, or let this user write there", self.folder.path().display()))?;
+        written.with_context(|| {
+            format!("free some space in {}, or let this user write there", self.folder.path().display())
+        })?;
         Ok(self)
     }
 }
@@ -99,7 +100,8 @@ async fn opened(
     };
     let way_out = |error: StoreError| match error {
         StoreError::Io(why) => anyhow::anyhow!(
-            "persistent data cannot be loaded: {why}; a node needs a writable home of its own with free space (--home)"
+            "persistent data cannot be loaded: {why}; a node needs its own writable home directory with free space \
+             (--home)"
         ),
         error => anyhow::Error::new(error).context("persistent data cannot be loaded"),
     };
@@ -115,7 +117,7 @@ async fn opened(
             match (others, salvage.loss()) {
                 (None, None) if is_alone => {
                     let former = spawn_blocking(|| salvage.recover()).await??;
-                    warn!(why, ?former, "the log was damaged; nothing is lost, and it was written anew");
+                    warn!(why, ?former, "the Raft log was damaged and has been rewritten; nothing was lost");
                     metrics::repaired(Repair::Log);
                 }
                 (None, loss) => bail!(
@@ -170,8 +172,9 @@ async fn wait_for_leader(
     while named_leader(group, client, me, &listed(members)).await.is_none() {
         if saying.is_due() {
             error!(
-                "persistent data is damaged: {why}. This node waits until the other members have a leader to get it \
-                 from; if they never will, stop it and keep what is intact with `{}`",
+                "persistent data is damaged: {why}. This node waits until the other members have a leader, and then \
+                 fetches the data from the leader. If they cannot elect a leader, stop this node and keep what is \
+                 intact with `{}`",
                 recover_command(settings)
             );
         }
@@ -181,7 +184,8 @@ async fn wait_for_leader(
 
 fn reload(folder: &Folder, why: &str) -> anyhow::Result<()> {
     let former = folder.set_aside_for_reload().with_context(|| format!("cannot move {}", folder.path().display()))?;
-    warn!(why, former = %former.display(), "this node sets its persistent data aside, and gets all from the leader");
+    warn!(why, former = %former.display(), "this node moves its persistent data aside, and fetches all data from the \
+        leader");
     metrics::repaired(Repair::Replica);
     Ok(())
 }
@@ -198,8 +202,8 @@ fn alone(settings: &Settings, stored: Option<&Configuration>) -> anyhow::Result<
             .context("a standalone node needs a name"),
         Some([me]) => Ok(me.clone()),
         Some(voters) => bail!(
-            "the persistent data in {} belongs to a cluster of {}: start this node as a member of it, or make it a \
-             node of its own with `{}`",
+            "the persistent data in {} belongs to a cluster of {}: start this node as a member of that cluster, or \
+             make it a single node with `{}`",
             settings.home.display(),
             voters.iter().map(PeerId::as_str).collect::<Vec<_>>().join(", "),
             recover_command(settings)

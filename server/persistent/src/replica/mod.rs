@@ -137,7 +137,7 @@ impl Replica {
             let replayed = replay::up_to(&self.archive, &self.log, state.applied, path);
             Ok(self.noting(state.applied, replayed.map(drop))?)
         })?;
-        info!(index = state.applied, "the working copy of the embedded database is whole again");
+        info!(index = state.applied, "the working copy of the embedded database has been repaired");
         metrics::repaired(Repair::Database);
         Ok(())
     }
@@ -153,7 +153,7 @@ impl Replica {
             && !self.is_overtaken(index)
         {
             self.lost_history.lock().get_or_insert_with(|| {
-                error!(why, "persistent data is damaged on disk; without other members, make a backup now");
+                error!(why, "persistent data is damaged on disk; if this node has no other members, make a backup now");
                 why.clone()
             });
         }
@@ -162,7 +162,7 @@ impl Replica {
 
     fn stall(&self, why: Option<String>) {
         match (std::mem::replace(&mut *self.stalled.lock(), why.clone()), why) {
-            (None, Some(why)) => error!(why, "this node applies no changes and is not ready; it keeps trying"),
+            (None, Some(why)) => error!(why, "this node cannot apply changes and is not ready; it keeps trying"),
             (Some(_), None) => info!("this node applies changes again"),
             _ => {}
         }
@@ -214,8 +214,9 @@ impl Replica {
             if let Some((working, database)) = working.zip(self.database.as_ref()) {
                 let mut tables = Tables::of_file(&path).map_err(snapshots::failed)?;
                 if working != Ok(tables.digest().map_err(snapshots::failed)?) {
-                    database
-                        .suspect(working.err().unwrap_or(format!("it is not what the log makes up to entry {index}")));
+                    database.suspect(
+                        working.err().unwrap_or(format!("it does not match the Raft log up to entry {index}")),
+                    );
                 }
                 tables.close().map_err(snapshots::failed)?;
             }
@@ -234,7 +235,7 @@ impl Replica {
 
     fn view_for_check(&self) -> Option<View> {
         let failed =
-            |error: &_| warn!(error = format!("{error:#}"), "the state is not compared with the other members'");
+            |error: &_| warn!(error = format!("{error:#}"), "the state could not be compared with the other members");
         self.view().inspect_err(failed).ok()
     }
 

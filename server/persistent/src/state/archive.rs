@@ -65,7 +65,7 @@ pub fn unpack(archive: impl Read + Seek) -> io::Result<KeyValues> {
     let mut zip = ZipArchive::new(archive)?;
     let mut held = KeyValues::new();
     let mut left = BYTES_MAX;
-    let too_large = || io::Error::new(io::ErrorKind::InvalidData, "it unpacks to more than any cluster holds");
+    let too_large = || io::Error::new(io::ErrorKind::InvalidData, "it unpacks to more data than a cluster can hold");
     if zip.decompressed_size().is_some_and(|bytes| bytes >= BYTES_MAX.into()) {
         return Err(too_large());
     }
@@ -77,7 +77,10 @@ pub fn unpack(archive: impl Read + Seek) -> io::Result<KeyValues> {
         let size = file.size();
         left = left.checked_sub(size).ok_or_else(too_large)?;
         if file.by_ref().take(size + 1).read_to_end(&mut value)? as u64 > size {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "a file is larger than the directory says"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                "a file is larger than the archive's directory states",
+            ));
         }
         held.insert(key, value.into());
     }

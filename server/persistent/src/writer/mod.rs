@@ -174,7 +174,7 @@ impl Writer {
                     Ok(done) => return Ok(done),
                     Err(Failure::Final(error)) => return Err(error),
                     Err(Failure::Again(reason)) => {
-                        tracing::debug!(?reason, "a persistent write is repeated");
+                        tracing::debug!(?reason, "a persistent write is retried");
                         *last.lock() = Some(reason);
                     }
                 }
@@ -209,7 +209,7 @@ fn not_committed(reason: Option<write_attempt::Reason>) -> NamingError {
 }
 
 fn refused(poison: &Poison) -> NamingError {
-    NamingError::Nacos(500, format!("not let into the data that all members share: {poison}"))
+    NamingError::Nacos(500, format!("the write is rejected, because members could not apply it: {poison}"))
 }
 
 impl Group for Writer {

@@ -48,9 +48,10 @@ impl Writer {
         let values = || {
             let all = self.registry.overrides(id).unwrap_or_default();
             if all.len() + addresses.iter().filter(|it| !all.contains_key(*it)).count() > ADDRESSES_MAX {
-                return Err(
-                    NamingError::illegal(format!("a service may have changes at {ADDRESSES_MAX} addresses")).into()
-                );
+                return Err(NamingError::illegal(format!(
+                    "a service may have operator changes for at most {ADDRESSES_MAX} addresses"
+                ))
+                .into());
             }
             let value = |address| {
                 let mut changes = all.get(address).cloned().unwrap_or_default();
@@ -151,7 +152,9 @@ impl Writer {
 fn limited(request: WriteRequest) -> Result<WriteRequest, NamingError> {
     match request.encoded_len() {
         ..=BYTES_MAX => Ok(request),
-        _ => Err(NamingError::illegal(format!("the changes to the instances may have {} MiB", BYTES_MAX >> 20))),
+        _ => {
+            Err(NamingError::illegal(format!("the changes to the instances may have at most {} MiB", BYTES_MAX >> 20)))
+        }
     }
 }
 

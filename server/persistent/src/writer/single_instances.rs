@@ -70,7 +70,9 @@ impl Writer {
         write(&scratch, &Consistency::permitting())?;
         let after = copy.read().persistent.get(key).cloned();
         if is_new && after.is_some() && length >= INSTANCES_MAX {
-            return Err(NamingError::illegal(format!("a service may have {INSTANCES_MAX} persistent instances")));
+            return Err(NamingError::illegal(format!(
+                "a service may have at most {INSTANCES_MAX} persistent instances"
+            )));
         }
         Ok(Some(entries::instance(id, key, after.as_ref())))
     }
@@ -104,7 +106,8 @@ impl Writer {
             match self.propose(&Entry::held(key, &value).into_request()).await {
                 Ok(_) => {}
                 Err(NotApplied::Refused(why)) => {
-                    tracing::error!(service = %id.name, why, "official members do not get all instances of this service");
+                    tracing::error!(service = %id.name, why, "Nacos members do not receive all instances of this \
+                        service");
                 }
                 Err(NotApplied::NotLogged(_) | NotApplied::Unknown(_)) => return false,
             }

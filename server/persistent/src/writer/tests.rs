@@ -357,7 +357,10 @@ async fn beside_official_members_the_embedded_database_is_not_changed() {
     world.official.store(true, Ordering::SeqCst);
     let transaction = Transaction { statements: vec![sql("DELETE FROM users")], subjects: Vec::new() };
     let refused = Journal::write(&**world.node(0).writer.get().unwrap(), transaction).await;
-    assert!(matches!(&refused, Err(DatabaseError::Failed(why)) if why.contains("name a MySQL server")), "{refused:?}");
+    assert!(
+        matches!(&refused, Err(DatabaseError::Failed(why)) if why.contains("configure a MySQL server")),
+        "{refused:?}"
+    );
     assert!(world.log.lock().is_empty());
 }
 

@@ -23,7 +23,7 @@ impl Journal for Writer {
         Box::pin(async move {
             if !self.consensus.all_may_be_tandem() {
                 return Err(DatabaseError::failed(
-                    "official members do not follow changes of an embedded database: name a MySQL server for all \
+                    "Nacos members cannot replicate Tandem's embedded database: configure a MySQL server on all \
                      members (spring.datasource.platform=mysql and db.url.0)",
                 ));
             }
@@ -31,12 +31,13 @@ impl Journal for Writer {
             let (bytes, bytes_max) = (request.encoded_len(), ENTRY_BYTES_MAX);
             if bytes > bytes_max {
                 let why = format!(
-                    "a change of {bytes} bytes is too large for the embedded database, which takes {bytes_max}"
+                    "a change of {bytes} bytes is too large for the embedded database, which accepts at most \
+                     {bytes_max}"
                 );
                 return Err(DatabaseError::Failed(why));
             }
             let late = |_| match self.consensus.is_shared() {
-                true => DatabaseError::failed("the cluster has no leader, or no majority of its members"),
+                true => DatabaseError::failed("the cluster has no leader, or no quorum"),
                 false => DatabaseError::failed(format!("{UNKNOWN}: the disk is full, fails or is too slow")),
             };
             let mebibytes = u32::try_from(bytes >> 20).unwrap_or(u32::MAX);
@@ -52,7 +53,9 @@ impl Writer {
     pub(super) fn check_format(&self, request: &WriteRequest) -> Result<(), NotApplied> {
         let (format, bytes) = (entries::format_of(request), request.encoded_len());
         let obstacle = match format {
-            1 if bytes > SMALL_BYTES_MAX => Some(format!("it has {bytes} bytes, and members take {SMALL_BYTES_MAX}")),
+            1 if bytes > SMALL_BYTES_MAX => {
+                Some(format!("it has {bytes} bytes, but members accept at most {SMALL_BYTES_MAX}"))
+            }
             1 => None,
             _ => self.consensus.obstacle(format),
         };
@@ -65,11 +68,11 @@ impl Writer {
             match self.attempt_transaction(request).await {
                 Ok(outcome) => {
                     let unreadable =
-                        |error| DatabaseError::failed(format!("the leader answered something else: {error}"));
+                        |error| DatabaseError::failed(format!("the leader sent an unexpected response: {error}"));
                     return serde_json::from_slice::<Outcome>(&outcome).map_err(unreadable)?;
                 }
                 Err(NotApplied::NotLogged(why)) => {
-                    tracing::debug!(why, "a transaction is tried again");
+                    tracing::debug!(why, "a transaction is retried");
                     tokio::time::sleep(RETRY).await;
                 }
                 Err(NotApplied::Refused(why)) if why.starts_with(REFUSED) => return Err(DatabaseError::Failed(why)),
@@ -95,7 +98,7 @@ impl Writer {
         };
         match answer.success {
             true => {
-                let no_index = |_| NotApplied::Unknown(format!("the leader {leader} has named no log index"));
+                let no_index = |_| NotApplied::Unknown(format!("the leader {leader} reported no log index"));
                 self.consensus.applied(answer.err_msg.parse().map_err(no_index)?).await;
                 Ok(answer.data.into())
             }

@@ -303,9 +303,9 @@ impl Writer {
             }
             (false, text) if text.starts_with(NOT_LEADER) => return Err(NotApplied::NotLogged(text.to_owned())),
             // A leader that steps down gives no reason. The write may still be committed.
-            (false, "") => return Err(NotApplied::Unknown(format!("{leader} gave up the write"))),
+            (false, "") => return Err(NotApplied::Unknown(format!("{leader} abandoned the write"))),
             (false, text) => {
-                return Err(NotApplied::Refused(format!("the leader {leader} did not take the write: {text}")));
+                return Err(NotApplied::Refused(format!("the leader {leader} did not accept the write: {text}")));
             }
         }
         Ok(())

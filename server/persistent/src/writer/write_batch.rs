@@ -124,7 +124,8 @@ impl Drop for BatchLeader {
         self.shared.phase.send_if_modified(|phase| {
             let is_ended = matches!(phase, Phase::Ended(_));
             if !is_ended {
-                *phase = Phase::Ended(Outcome::Failed(Failure::again("the batch of this write was given up")));
+                *phase =
+                    Phase::Ended(Outcome::Failed(Failure::again("the batch that contained this write was abandoned")));
             }
             !is_ended
         });
@@ -159,7 +160,7 @@ impl Member {
             }
             // `shared` holds the sender, so this cannot fail.
             if phases.changed().await.is_err() {
-                return (own, Outcome::Failed(Failure::again("the batch of this write was given up")));
+                return (own, Outcome::Failed(Failure::again("the batch that contained this write was abandoned")));
             }
         }
     }

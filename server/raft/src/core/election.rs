@@ -272,7 +272,7 @@ impl Member {
         if vote.term == self.hard.term {
             let free = self.hard.voted_for.is_none() || self.is_broken(Flaw::VoteTwice);
             if free && self.may_lead(&vote) && !matches!(self.part, Part::Leader(_)) {
-                self.step_down(vote.term, "it votes for another");
+                self.step_down(vote.term, "it votes for another candidate");
                 self.set_term(vote.term, Some(vote.from.clone()));
             }
         }

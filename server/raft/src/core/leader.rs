@@ -71,7 +71,7 @@ impl Member {
         if leadership.lease_check_due_ms <= now_ms {
             leadership.lease_check_due_ms = now_ms + timing.election_ms / 2;
             if !self.has_lease() {
-                self.step_down(self.hard.term, "a majority of the group is silent");
+                self.step_down(self.hard.term, "a majority of the group does not respond");
                 return Ok(());
             }
         }

@@ -257,7 +257,7 @@ impl Member {
             Request::ReadIndex { .. } => None,
         };
         if let Some(peer) = leads.filter(|peer| self.is_of_another_group(peer)) {
-            let message = format!("{peer} is no member of the group of {}", self.me);
+            let message = format!("{peer} is not a member of the group of {}", self.me);
             return self.reply_error(call, RaftError::EPERM, message);
         }
         match request {

@@ -112,7 +112,7 @@ impl Member {
         if let Ok(Response::TimeoutNow { term, .. }) = *answer
             && term > self.hard.term
         {
-            self.step_down(term, "another stands for election as asked");
+            self.step_down(term, "another member is a candidate, as requested");
         }
     }
 

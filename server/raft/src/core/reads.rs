@@ -157,8 +157,8 @@ impl Member {
         let result = match answer {
             Ok(Response::ReadIndex { index }) => Ok(index),
             Ok(Response::Error(error)) => Err(error),
-            Ok(_) => Err(RaftError::new(RaftError::EINVAL, "the leader's answer makes no sense")),
-            Err(NoAnswer) => Err(RaftError::new(RaftError::ERAFTTIMEDOUT, "the leader did not answer")),
+            Ok(_) => Err(RaftError::new(RaftError::EINVAL, "the leader's response is invalid")),
+            Err(NoAnswer) => Err(RaftError::new(RaftError::ERAFTTIMEDOUT, "the leader did not respond")),
         };
         for reader in self.reads.asked.take().unwrap_or_default() {
             self.answer_read(reader, result.clone());

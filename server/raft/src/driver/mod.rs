@@ -139,7 +139,10 @@ impl RaftGroup {
         let joins = initial.peers.is_empty();
         let member = Member::load(me.clone(), options, initial, seed, 0, &*parts.store)?;
         if member.status().is_newcomer && joins {
-            tracing::info!(group, "this member has no log, so it may not vote before a leader has sent it everything");
+            tracing::info!(
+                group,
+                "this member has no log, so it may not vote until a leader has sent it the whole log"
+            );
         }
         let mut machine = parts.machine;
         let loaded = machine.load()?.map_or(0, |meta| meta.last_included_index);

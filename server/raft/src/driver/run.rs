@@ -522,7 +522,7 @@ impl Core {
                 answers.into_iter().for_each(|answer| self.hold(self.issued, Held::Saved(answer)));
             }
             Err(why) => {
-                warn!(group = self.setup.group, why, "no snapshot could be made");
+                warn!(group = self.setup.group, why, "a snapshot could not be created");
                 for answer in answers {
                     let _ = answer.send(Err(RaftError::new(RaftError::EIO, why.clone())));
                 }
@@ -537,7 +537,10 @@ impl Core {
             return;
         }
         if self.unwritable.replace(Instant::now()).is_none() {
-            error!(group = self.setup.group, why, "the log cannot be written: no write is acknowledged until it can");
+            error!(
+                group = self.setup.group,
+                why, "the Raft log cannot be written, so no write is acknowledged until the disk works again"
+            );
             self.setup.condition.send_replace(Condition::Unwritable(why));
         }
         // Drops answers that wait for the log and whose callers have probably timed out.

@@ -239,7 +239,7 @@ fn remove(path: &Path) {
     if let Err(error) = paced::remove(path)
         && error.kind() != io::ErrorKind::NotFound
     {
-        tracing::warn!(path = %path.display(), %error, "a snapshot no longer needed could not be removed");
+        tracing::warn!(path = %path.display(), %error, "an obsolete snapshot could not be removed");
     }
 }
 

@@ -45,7 +45,7 @@ impl Receiving {
 impl Incoming for Receiving {
     fn write(&mut self, file: &str, data: &[u8]) -> Result<(), StoreError> {
         if !is_file_name(file) {
-            return Err(StoreError::Damaged(format!("{file:?} is no name for a file of a snapshot")));
+            return Err(StoreError::Damaged(format!("{file:?} is not a valid name for a snapshot file")));
         }
         let path = self.aside.0.join(file);
         if !self.files.contains_key(file) {

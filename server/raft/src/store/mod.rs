@@ -114,14 +114,15 @@ impl Journal {
         let mut numbers = segment::numbers(folder).map_err(unusable)?;
         if numbers.is_empty() && Reach::read(folder).is_none() {
             if folder.join(FORMER).exists() {
-                return Err(StoreError::Io(format!("{} is of a version that is not read any more", folder.display())));
+                return Err(StoreError::Io(format!("{} has a format that is no longer supported", folder.display())));
             }
             numbers.push(Segment::make(folder, 1, &State::default().encode()).map_err(unusable)?.number());
         }
         let (held, number, end) = Held::read_all(folder, &numbers)?;
         if held.state.format > UNNUMBERED && held.state.last() > 0 && Reach::read(folder).is_none() {
             let path = reach::path(folder);
-            tracing::warn!(path = %path.display(), "the note of the log's length is missing or damaged, and is written anew");
+            tracing::warn!(path = %path.display(), "the record of the Raft log's length is missing or damaged, and \
+                is rewritten");
         }
         let writer = Mutex::new(Segment::open(folder, number, end).map_err(unusable)?);
         if writer.lock().is_unsure() {
@@ -191,7 +192,7 @@ impl Journal {
             *file = private::create(&reach::path(&self.folder)).ok();
         }
         if let Some(Err(error)) = file.as_ref().map(|file| reach.write(file)) {
-            tracing::debug!(%error, "the length of the raft log is not noted");
+            tracing::debug!(%error, "the length of the Raft log could not be recorded");
         }
     }
 
@@ -202,7 +203,7 @@ impl Journal {
         while let Some(oldest) = held.files.first_entry().filter(|oldest| *oldest.key() < needed) {
             let path = segment::path(&self.folder, *oldest.key());
             if let Err(error) = fs::rename(&path, path.with_extension(OBSOLETE)) {
-                tracing::debug!(%error, number = oldest.key(), "a file of the raft log that is not needed stays");
+                tracing::debug!(%error, number = oldest.key(), "an obsolete file of the Raft log could not be removed");
                 break;
             }
             oldest.remove();
@@ -230,7 +231,7 @@ impl Held {
                 return Err(damaged("the file is missing").at(&segment::path(folder, reach.segment)));
             }
             Some(reach) if reach.segment == newest && reach.end > end => {
-                let what = format!("the file is cut short: {} bytes were written, {end} are intact", reach.end);
+                let what = format!("the file is truncated: {} bytes were written, {end} are intact", reach.end);
                 return Err(damaged(what).at(&segment::path(folder, newest)));
             }
             None if numbers.is_empty() => return Err(damaged("the files of the log are missing").at(folder)),
@@ -247,7 +248,7 @@ impl Held {
         let end = segment::read(number, &bytes, |at, body| self.state.take(number, at, body))?;
         let is_whole = end == bytes.len() as u64 || is_newest && segment::is_cut_off(number, &bytes, end);
         if end == 0 || !is_whole {
-            return Err(damaged(format!("the file is not what was written from byte {end} on")));
+            return Err(damaged(format!("the file is damaged from byte {end} on")));
         }
         self.files.insert(number, Arc::new(File::open(path).map_err(unreadable)?));
         Ok(end)

@@ -117,7 +117,7 @@ impl AsyncRead for Admitted {
             if *missing == 0 {
                 this.handshake = None;
             } else if due.as_mut().poll(cx).is_ready() {
-                return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "no handshake in time")));
+                return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out")));
             }
         }
         read

@@ -97,7 +97,7 @@ impl RaftClient {
                 Some(directory) => {
                     let (place, proof) =
                         directory.find(peer).ok_or_else(|| Status::unavailable(format!("{peer} {AWAY}")))?;
-                    let proof = proof.try_into().map_err(|_| Status::internal("the proof is no header"))?;
+                    let proof = proof.try_into().map_err(|_| Status::internal("the proof is not a valid header"))?;
                     request.metadata_mut().insert(PROOF, proof);
                     self.channel(&place)?
                 }
@@ -109,7 +109,9 @@ impl RaftClient {
         };
         match tokio::time::timeout(timeout, answer).await {
             Ok(answer) => answer,
-            Err(_) => Err(Status::new(Code::DeadlineExceeded, format!("no answer in {} ms", timeout.as_millis()))),
+            Err(_) => {
+                Err(Status::new(Code::DeadlineExceeded, format!("no response within {} ms", timeout.as_millis())))
+            }
         }
     }
 
@@ -119,7 +121,7 @@ impl RaftClient {
             return Ok(channel.clone());
         }
         let endpoint = Endpoint::from_shared(format!("http://{peer}"))
-            .map_err(|error| Status::invalid_argument(format!("{peer} is no address: {error}")))?;
+            .map_err(|error| Status::invalid_argument(format!("{peer} is not an address: {error}")))?;
         let endpoint = endpoint.connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true);
         let endpoint = endpoint.http2_keep_alive_interval(KEEP_ALIVE).keep_alive_timeout(KEEP_ALIVE);
         let channel = match &self.caller {

@@ -90,7 +90,7 @@ impl Network for Peers {
         let (client, group, to) = (Arc::clone(&self.client), group.to_owned(), to.clone());
         Box::pin(async move {
             call(&client, &group, &to, request, timeout).await.map_err(|status| {
-                tracing::trace!(group, peer = %to, %status, "no answer");
+                tracing::trace!(group, peer = %to, %status, "no response");
                 NoAnswer
             })
         })

@@ -205,7 +205,7 @@ impl Line {
 
 async fn connection(server: Arc<RaftServer>, handshake: Handshake, peer: SocketAddr, stop: CancellationToken) {
     let Some(place) = server.places.take(peer.ip(), server.admission.admits(peer.ip())) else {
-        return debug!(%peer, "too many connections of its address");
+        return debug!(%peer, "the caller's address has too many connections");
     };
     let stream = match handshake.await {
         Ok(stream) => Admitted::new(stream, place),

@@ -17,7 +17,8 @@ const LISTS: [(&str, &str, Behaviour); 5] = [
     ("agent", "a2a", Behaviour::AgentsInTables),
     ("MCP server", "mcp", Behaviour::Library),
 ];
-const WHY: &str = "the source does not keep it as a configuration: publish it again with its client, or with nacos-cli";
+const WHY: &str =
+    "the source does not store it as a configuration: publish it again with its client, or with nacos-cli";
 
 impl Server {
     /// A sentence for each entry of these namespaces that is not among the units, and for each list that cannot be read.

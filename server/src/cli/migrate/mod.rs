@@ -58,16 +58,16 @@ pub struct Migrate {
     /// An administrator of the target; the password is read from NACOS_TO_PASSWORD
     #[arg(long, value_name = "NAME")]
     to_user: Option<String>,
-    /// Copy only this namespace, also one that the source does not list; can be repeated [default: all]
+    /// Copy only this namespace, even if the source does not list it; can be repeated [default: all]
     #[arg(long, value_name = "ID")]
     namespace: Vec<String>,
-    /// PEM file with the issuers to trust at https URLs [default: the public authorities]
+    /// PEM file with the CA certificates to trust for https URLs [default: the public CAs]
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
-    /// Also replace what was changed at the target, and copy again what was deleted there
+    /// Also overwrite items that were changed on the target, and copy items again that were deleted there
     #[arg(long)]
     overwrite: bool,
-    /// Say what would be written, and write nothing
+    /// Print what would be written, without writing anything
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -115,7 +115,7 @@ impl Migrate {
             Some(url) => Remote::new(url, "/nacos", of_target, self.cacert.as_deref()).context("--to")?,
             None => {
                 let settings = self.place.load(environment.clone())?;
-                local::connect(&settings, of_target, "start it, or name one with --to URL")?
+                local::connect(&settings, of_target, "start it, or specify a node with --to URL")?
             }
         };
         ensure!(source.base != target.base, "{} is both the source and the target", source.base);
@@ -129,7 +129,7 @@ impl Migrate {
             let record = Record::open(&folders, [source.lasting_name(), target.lasting_name()], self.dry_run);
             let migration = Migration { source, target, overwrites: self.overwrite, record, turn: RwLock::default() };
             let is_whole = migration.run(&self.namespace, self.dry_run).await;
-            Ok(if is_whole.context("the migration is incomplete, and can be repeated")? {
+            Ok(if is_whole.context("the migration is incomplete; it is safe to run the command again")? {
                 ExitCode::SUCCESS
             } else {
                 ExitCode::FAILURE
@@ -158,30 +158,34 @@ impl Migration {
             is_whole &= self.compare(&namespaces).await?;
         }
         let users = self.source.users().await.map_or(String::new(), |users| format!(" {users:?}"));
-        println!("\nNo API lets this command copy:");
+        println!("\nThis command cannot copy the following, because Nacos has no API for them:");
         println!("  the users{users} with their roles and permissions: create them again");
         println!(
-            "  the history, tag releases, capacities, and namespaces that the source neither lists nor finds (see --namespace)"
+            "  the history, tag releases, capacities, and namespaces that the source does not list (see --namespace)"
         );
         println!(
-            "  weights and metadata that an operator gave to ephemeral instances: they look like the client's own"
+            "  weights and metadata that an operator set on ephemeral instances, which look the same as the client's \
+             own values"
         );
         if self.source.has_unlisted_grays() {
             println!("  gray releases that are older than the history of the source, by default 30 days");
         }
-        println!("Ephemeral instances come back when their clients connect to the target.");
+        println!("Ephemeral instances are registered again when their clients connect to the target.");
         if let (Some(source), Some(target)) = (self.source.version, self.target.version)
             && self.target.is_tandem
             && !source.is_like(target)
         {
             println!(
-                "\nThe target responds as Nacos {target}, and the source as {source}. Before the clients move, set {} at \
-                 all its members.",
+                "\nThe target emulates the API of Nacos {target}, but the source is {source}. Before the clients \
+                 move, set {} on all members of the target.",
                 source.setting()
             );
         }
         if !is_dry {
-            println!("\nTo compare both again, also after the clients have moved:\n  {}", self.verify_line());
+            println!(
+                "\nTo compare the source and the target again, also after the clients have moved, run:\n  {}",
+                self.verify_line()
+            );
         }
         Ok(is_whole)
     }
@@ -216,7 +220,7 @@ impl Migration {
         for (_, state, what) in &differing {
             let how = match state {
                 State::New => "missing",
-                State::Further => "only at the target",
+                State::Further => "only on the target",
                 _ => "different",
             };
             println!("  {how}: {}", printable(what));

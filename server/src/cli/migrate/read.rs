@@ -16,13 +16,13 @@ use crate::http::api::namespaces::IN_USE;
 
 const DECRYPTED: &str = "the source decrypts it for every reader: publish it again with its client";
 
-const TWICE: &str = "the source has it under the empty tenant and, otherwise, under `public`, which are one namespace here: \
-                     make both equal";
+const TWICE: &str = "the source has different versions of it under the empty tenant and under `public`, which are \
+    the same namespace on Tandem: make both versions equal";
 
-const OTHER_RULE: &str = "its rule is by a tag, or of an unknown type: publish it again at the target";
+const OTHER_RULE: &str = "its rule uses a tag, or has an unknown type: publish it again on the target";
 
 const NO_GRAYS: &str =
-    "the source does not show the history or the releases of this configuration: look for them there";
+    "the source does not return the history or the releases of this configuration: check them on the source";
 
 /// Items that are read together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -222,7 +222,7 @@ impl Server {
         }
         // A server that returns the bare content may return any JSON.
         if !found["dataId"].is_string() || !found["content"].is_string() {
-            return Err(Refused(format!("{} does not show the details of a configuration", self.remote.base)));
+            return Err(Refused(format!("{} does not return the details of a configuration", self.remote.base)));
         }
         let [content, data_key, sum] = ["content", "encryptedDataKey", "md5"].map(|name| text(found, &[name]));
         // A plugin at the server has replaced the stored content, of which the sum is.

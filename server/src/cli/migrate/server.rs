@@ -74,7 +74,7 @@ impl Server {
         let ((status, body), base) = (statuses.pop().unwrap_or_default(), &server.remote.base);
         let kinds = if is_target { "Tandem, or Nacos 1.x or 2.x" } else { "Nacos or Tandem" };
         bail!(
-            "{base} lists no namespaces ({}): name the main port and context path of {kinds}",
+            "{base} lists no namespaces ({}): specify the main port and context path of {kinds}",
             describe(status, &body)
         )
     }
@@ -97,7 +97,7 @@ impl Server {
             match (answer.as_ref().map(|(status, _)| status.as_u16()), pauses.next()) {
                 (Ok(401 | 403), _) => return Err(self.remote.forbidden()),
                 (Ok(429 | 502..=504) | Err(_), Some(pause)) => tokio::time::sleep(pause).await,
-                (Ok(status @ (429 | 502..=504)), None) => bail!("{} keeps answering {status}", self.remote.base),
+                (Ok(status @ (429 | 502..=504)), None) => bail!("{} keeps responding with {status}", self.remote.base),
                 _ => return answer,
             }
         }
@@ -106,7 +106,7 @@ impl Server {
     /// Reads something, without the envelope that it may have. `null` if it does not exist.
     pub(super) async fn get(&self, path: &str, params: &[(&str, &str)]) -> anyhow::Result<Value> {
         let (status, body) = self.ask(&Call { path, params, ..Call::default() }).await?;
-        let refused = || Refused(format!("{}{path} answers {}", self.remote.base, describe(status, &body)));
+        let refused = || Refused(format!("{}{path} responded with {}", self.remote.base, describe(status, &body)));
         // Nacos 1.x reports a missing service with status 500.
         if status == StatusCode::NOT_FOUND
             || !status.is_success() && body.contains("not found")
@@ -147,14 +147,17 @@ impl Server {
             let (number, size) = (format!("{number}"), size.to_string());
             let page = self.get(path, &[params, &[("pageNo", &number), ("pageSize", &size)]].concat()).await?;
             let total = ["totalCount", "count"].iter().find_map(|name| page[name].as_u64());
-            let total = total.with_context(|| format!("{}{path} answers no list", self.remote.base))?;
+            let total = total.with_context(|| format!("{}{path} did not return a list", self.remote.base))?;
             let entries = ["pageItems", "serviceList", "list"].iter().find_map(|name| page[name].as_array());
             let before = all.len();
             all.extend(entries.into_iter().flatten().map(pick));
             match all.len() {
                 count if count as u64 >= total => break,
                 count if count > before && count < LIST_MAX => {}
-                count => bail!("{}{path} counts {total} entries and lists {count}: run this again", self.remote.base),
+                count => bail!(
+                    "{}{path} reports {total} entries, but lists {count}: run the command again",
+                    self.remote.base
+                ),
             }
         }
         Ok(all.into_iter().collect())
@@ -184,7 +187,7 @@ impl Server {
             }
             refusals.push(format!("{} at {path}", describe(status, &body)));
         }
-        Err(Refused(format!("the target answers {}", refusals.join(", and "))).into())
+        Err(Refused(format!("the target responded with {}", refusals.join(", and "))).into())
     }
 }
 

@@ -15,8 +15,8 @@ use super::record::Recorded;
 use super::server::Refused;
 use super::{Finding, Migration, Pass, State};
 
-const DELETED: &str = "it was deleted at the target; --overwrite copies it again";
-const NEWER: &str = "that of the target may be newer; --overwrite replaces it";
+const DELETED: &str = "it was deleted on the target; --overwrite copies it again";
+const NEWER: &str = "the version on the target may be newer; --overwrite replaces it";
 
 /// What is the same for all items of a unit.
 struct Circumstances {
@@ -51,7 +51,7 @@ impl Migration {
         let (mut wanted, at_target) = (wanted?, at_target?);
         let is_config = matches!(unit, Unit::Config(_));
         if pass == Pass::Comparing && is_config && wanted.is_empty() && at_target.is_empty() {
-            return Ok(failure(unit, "a server lists it, but neither shows it"));
+            return Ok(failure(unit, "a server lists it, but neither server returns it"));
         }
         let present = ByName::of(&at_target);
         // The target shows an offline instance only after its client has arrived.

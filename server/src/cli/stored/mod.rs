@@ -54,7 +54,9 @@ pub(super) trait StoredData {
 pub(super) fn of_home(home: &Path) -> anyhow::Result<Box<dyn StoredData>> {
     let own = Some(Folder::of_home(home)).filter(Folder::exists);
     let found = of_member(survey::folder(home))?.or_else(|| Some(Box::new(OwnData(own?))));
-    found.with_context(|| format!("{} has no data of Tandem: name a node's folder with --home DIR", home.display()))
+    found.with_context(|| {
+        format!("{} contains no Tandem data: specify the home directory of a node with --home DIR", home.display())
+    })
 }
 
 /// The data that a path means: a home, its `data`, or a folder in that.
@@ -64,7 +66,7 @@ pub(super) fn find(path: &Path) -> anyhow::Result<Box<dyn StoredData>> {
             return Ok(found);
         }
     }
-    Ok(Box::new(OwnData(Folder::find(path).with_context(|| format!("{} has no data of Tandem", path.display()))?)))
+    Ok(Box::new(OwnData(Folder::find(path).with_context(|| format!("{} contains no Tandem data", path.display()))?)))
 }
 
 /// The data that a home is to get, which may have none yet. `stated` is the version of a cluster of Nacos 2.x or 3.x.
@@ -82,9 +84,9 @@ fn of_member(folder: PathBuf) -> anyhow::Result<Option<Box<dyn StoredData>>> {
 /// Prints the steps after the seeding of a node.
 pub(super) fn say_next(data: &dyn StoredData, former: Option<PathBuf>) {
     if let Some(former) = former {
-        println!("Its former data is in {}.", former.display());
+        println!("Its previous data is in {}.", former.display());
     }
-    println!("It is a new cluster. Start it first, {} whose data/ you have moved away.", data.start_order());
+    println!("This node forms a new cluster. Start it first, {} whose data/ you have moved away.", data.start_order());
 }
 
 /// Prints the state of a Raft group. Returns its damage.
@@ -99,9 +101,11 @@ fn inspect_group(salvage: &Salvage, voters: &Configuration) -> Vec<String> {
 fn ensure_whole(salvage: &Salvage) -> anyhow::Result<()> {
     if let Some(loss) = salvage.loss() {
         let damage = salvage.damage.join("; ");
-        bail!("{damage}; {loss}: back up another member, or accept that with `tandem-server recover --force` first");
+        bail!(
+            "{damage}; {loss}: back up another member, or first accept the loss with `tandem-server recover --force`"
+        );
     }
-    salvage.damage.iter().for_each(|what| eprintln!("damaged, without a loss: {what}"));
+    salvage.damage.iter().for_each(|what| eprintln!("damaged, but nothing is lost: {what}"));
     Ok(())
 }
 

@@ -22,7 +22,7 @@ pub(super) struct Nacos2Data {
 impl Nacos2Data {
     fn read(&self) -> anyhow::Result<Stored> {
         let path = self.folder.path();
-        Stored::read(path)?.with_context(|| format!("{} has no data of Tandem", path.display()))
+        Stored::read(path)?.with_context(|| format!("{} contains no Tandem data", path.display()))
     }
 }
 
@@ -47,7 +47,7 @@ impl StoredData for Nacos2Data {
         let (registry, switches) = stored.shown();
         let tables = Tables::of_file(Path::new(":memory:"))?;
         print!("{}", Source::of_registry(registry, &switches, tables, String::new())?.contents()?.without_tables());
-        println!("Configurations and users are in the database server. A backup counts them.");
+        println!("Configurations and users are in the database server. To count them, inspect a backup.");
         Ok(damage)
     }
 
@@ -68,7 +68,7 @@ impl StoredData for Nacos2Data {
             accept_damage(salvage, is_forced).with_context(|| name.to_owned())?;
         }
         let former = stored.seed(home, "recover", || Ok(()))?;
-        println!("{} is a cluster of one, of Nacos {}.", home.display(), self.version);
+        println!("{} is now a single-member cluster of Nacos {}.", home.display(), self.version);
         Ok(former)
     }
 
@@ -82,15 +82,15 @@ impl StoredData for Nacos2Data {
         let (version, folder) = (self.version, self.folder.path());
         ensure!(
             *storage != StorageSettings::Embedded,
-            "a cluster of Nacos {version} needs a database server: set db.*, or first make it an ordinary cluster with \
+            "a cluster of Nacos {version} needs a database server: set db.*, or first complete the migration with \
              `tandem-server finish` (docs/move-from-nacos.md)"
         );
         let own = Folder::of_home(home);
-        ensure!(!self.is_in_use() && !own.is_in_use(), "a node runs in {}: stop it first", home.display());
-        ensure!(!own.exists(), "{} is of another kind of cluster: move it away", own.path().display());
+        ensure!(!self.is_in_use() && !own.is_in_use(), "a node is running in {}: stop it first", home.display());
+        ensure!(!own.exists(), "{} belongs to another kind of cluster: move it away", own.path().display());
         ensure!(
             replaces || !folder.exists(),
-            "{} has data: choose another --home, or add --force to set it aside",
+            "{} has data: choose another --home, or add --force to move the data aside",
             folder.display()
         );
         let stored = Stored::of_backup(version, &backup::naming(&mut reading(file, "converting")?)?)?;

@@ -31,7 +31,7 @@ impl StoredData for OwnData {
         let mut damage = inspect_group(&salvage, &salvage.outline()?.voters);
         salvage.cluster()?.into_iter().for_each(|id| println!("Cluster: {id}"));
         let source = Source::of_folder(&salvage, &StorageSettings::Embedded, &std::env::temp_dir())
-            .context("the database cannot be put together; set TMPDIR to a folder with room for it")?;
+            .context("the database cannot be rebuilt; set TMPDIR to a directory with enough free space")?;
         match source.contents() {
             Ok(contents) => print!("{contents}"),
             Err(error) => damage.push(format!("{error:#}")),
@@ -50,7 +50,7 @@ impl StoredData for OwnData {
         accept_damage(&salvage, is_forced)?;
         let last = salvage.last;
         let former = salvage.recover()?;
-        println!("{} is a cluster of one with the changes up to number {last}.", home.display());
+        println!("{} is now a single-member cluster with the changes up to number {last}.", home.display());
         Ok(former)
     }
 

@@ -95,7 +95,7 @@ impl Client {
                 audit::denied(
                     "read",
                     first,
-                    format_args!("the permission has ended, and with it {} pushes", lost.len()),
+                    format_args!("a client has lost its permission, so {} subscriptions were ended", lost.len()),
                 );
             });
         }

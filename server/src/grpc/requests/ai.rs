@@ -128,7 +128,7 @@ pub(super) async fn release_server(request: Request<'_>) -> Answer {
     let (fields, user): (AboutServer, _) = request.about_entry().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     if fields.create_draft {
-        return Err(Refusal::answer(NOT_IMPLEMENTED, "an MCP server has no drafts here"));
+        return Err(Refusal::answer(NOT_IMPLEMENTED, "Tandem does not support drafts of MCP servers"));
     }
     let id = registries.release_mcp_server(fields.release, &source(&request, user.as_ref())).await?;
     Ok(success_with(&Field::McpId(id)))

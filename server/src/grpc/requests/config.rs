@@ -95,7 +95,7 @@ impl Asked {
 
 pub(super) fn configs(client: &Client) -> Result<&Arc<Configs>, Refusal> {
     if client.node.has_stale_configs() {
-        return Err(Refusal::answer(SERVER_ERROR, "this node is behind the other members; use another one"));
+        return Err(Refusal::answer(SERVER_ERROR, "this node is behind the other members; use another node"));
     }
     let configs = client.node.configs.get().filter(|_| client.node.serves_configs());
     configs.ok_or_else(|| Refusal::answer(SERVER_ERROR, "this node serves no configurations"))
@@ -114,7 +114,8 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
     let reader = Reader { address: &request.about.address, tag: java::trim(&fields.tag), preferred_tag };
     let configs = configs(request.client)?;
     let key = fields.key()?;
-    let served = configs.for_requester(request.requester(user.as_ref())).read(&key, reader, &request.about.labels).await?;
+    let served =
+        configs.for_requester(request.requester(user.as_ref())).read(&key, reader, &request.about.labels).await?;
     let named = ConfigKey::new(&fields.data_id, &fields.group, &fields.tenant);
     if reader.tag.is_empty()
         && let Some(poll) = request.client.poll_for(&named)
@@ -273,7 +274,7 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
         // The wait begins before the sums are compared, so that no change falls between the two.
         let address = request.about.address.clone();
         let Some(waiting) = configs.polls.wait(&probe, &address, &labels, client.asker) else {
-            return Err(Refusal::answer(SERVER_ERROR, "too many listeners wait"));
+            return Err(Refusal::answer(SERVER_ERROR, "too many listeners are waiting"));
         };
         if !configs.outdated(&probe, &address, &labels).is_empty() {
             changed.push(context);

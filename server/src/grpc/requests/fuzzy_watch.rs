@@ -101,7 +101,9 @@ struct Synchronisation<'a> {
 /// Begins or ends a watch. The client names the keys that it has, and is told the difference.
 pub(super) async fn watch(request: Request<'_>, kind: Kind) -> Answer {
     let (fields, client): (Asked, _) = (request.fields()?, request.client);
-    let invalid = || Refusal::answer(INVALID_PARAM, "a pattern is namespace>>group>>name, in at most 2048 bytes");
+    let invalid = || {
+        Refusal::answer(INVALID_PARAM, "a pattern must have the form namespace>>group>>name, and at most 2048 bytes")
+    };
     let pattern = Pattern::parse(kind, &fields.pattern).ok_or_else(invalid)?;
     match fields.kind.as_str() {
         "WATCH" => request.permit(&pattern.resource(), Action::Read).await?,

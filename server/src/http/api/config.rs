@@ -213,9 +213,9 @@ impl Node {
     pub fn configs(&self) -> Result<&Arc<Configs>, ApiError> {
         let unavailable = |why: &str| ApiError { status: 503, causes: vec![why.to_owned()] };
         if self.has_stale_configs() {
-            return Err(unavailable("this node is behind the other members; its log says why"));
+            return Err(unavailable("this node is behind the other members; see its log for the cause"));
         }
-        self.configs.get().ok_or_else(|| unavailable("this node still loads its configurations"))
+        self.configs.get().ok_or_else(|| unavailable("this node is still loading its configurations"))
     }
 
     /// A turn for an archive or a backup that goes through the disk or takes long.

@@ -71,7 +71,7 @@ fn listen<'a>(node: &'a Arc<Node>, request: &'a Request) -> Answer<'a> {
         let client_ms = java::parse_long(request.header("long-pulling-timeout")).map_err(ApiError::illegal)?;
         let asker = Asker { address: request.peer.ip(), is_member: false };
         let wait = |probe: &Probe| {
-            let full = || ApiError { status: 503, causes: vec!["too many listeners wait".to_owned()] };
+            let full = || ApiError { status: 503, causes: vec!["too many listeners are waiting".to_owned()] };
             configs.polls.wait(probe, &address, &labels, asker).ok_or_else(full)
         };
         match poll_time::hold(&configs.cache, client_ms) {

@@ -41,7 +41,7 @@ pub(super) async fn receive(
     // The parser keeps all input in memory while it looks for a boundary or the end of a head.
     let waiting = AtomicUsize::new(0);
     let stream = futures::stream::poll_fn(|context| match waiting.load(Ordering::Relaxed) > BETWEEN_BYTES_MAX {
-        true => Poll::Ready(Some(Err(io::Error::other("it is no multipart form")))),
+        true => Poll::Ready(Some(Err(io::Error::other("it is not a multipart form")))),
         false => pieces.poll_recv(context).map_ok(|piece| {
             waiting.fetch_add(piece.len(), Ordering::Relaxed);
             piece

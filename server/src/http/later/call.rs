@@ -70,7 +70,7 @@ impl<'a> Call<'a> {
     }
 
     pub(super) fn number<T: FromStr>(self, name: &str) -> Result<Option<T>, Failure> {
-        let invalid = |text| SERVER_ERROR.with_status(500, format!("Param '{name}' is no number of its type: {text}"));
+        let invalid = |text| SERVER_ERROR.with_status(500, format!("Param '{name}' is not a valid number: {text}"));
         self.given(name).map(|text| text.parse().map_err(|_| invalid(text))).transpose()
     }
 

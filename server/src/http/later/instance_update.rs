@@ -96,7 +96,7 @@ async fn edit_metadata(call: Call<'_>, action: Action) -> Outcome {
     let (id, naming) = (call.service()?, &call.node.naming);
     call.field("metadata", "String")?;
     // Nacos takes a list that it cannot parse for all instances.
-    let invalid = || PARAMETER_INVALID.because("Param 'instances' is no JSON array of instances");
+    let invalid = || PARAMETER_INVALID.because("Param 'instances' is not a JSON array of instances");
     let named =
         call.given("instances").map(|text| instance_metadata::addresses(text).ok_or_else(invalid)).transpose()?;
     let addresses = match named {

@@ -88,10 +88,8 @@ impl<'a> Call<'a> {
     fn refuse_parameters(self, names: &[&str]) -> Result<(), Failure> {
         self.registries()?.permit_some_write()?;
         match names.iter().find(|name| self.given(name).is_some()) {
-            Some(name) => {
-                Err(PARAMETER_INVALID
-                    .because(format!("This request cannot honour the parameter '{name}': leave it out")))
-            }
+            Some(name) => Err(PARAMETER_INVALID
+                .because(format!("This request does not support the parameter '{name}': leave it out"))),
             None => Ok(()),
         }
     }
@@ -101,7 +99,8 @@ impl<'a> Call<'a> {
         self.refuse_parameters(&["label"])?;
         match (self.given("version"), self.given("targetVersion")) {
             (Some(version), Some(target)) if version != target => {
-                Err(PARAMETER_INVALID.because("The parameters 'version' and 'targetVersion' name different versions"))
+                Err(PARAMETER_INVALID
+                    .because("The parameters 'version' and 'targetVersion' specify different versions"))
             }
             (version, target) => Ok(version.or(target)),
         }

@@ -200,5 +200,5 @@ async fn raft(call: Call<'_>) -> Outcome {
 }
 
 async fn edit_members(_: Call<'_>) -> Outcome {
-    Err(SERVER_ERROR.with_status(405, "members are changed in cluster.conf, or at the address server"))
+    Err(SERVER_ERROR.with_status(405, "change the members in cluster.conf, or on the address server"))
 }

@@ -28,7 +28,7 @@ fn health<'a>(node: &'a Arc<Node>, _request: &'a Request) -> Answer<'a> {
             down += &format!("master db ({server}) down. ");
         }
         if node.is_behind() {
-            down += "this node applies no changes. ";
+            down += "this node cannot apply changes. ";
         }
         if node.lacks_leader() {
             down += "this node has no Raft leader. ";

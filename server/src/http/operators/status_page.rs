@@ -86,7 +86,7 @@ fn render(node: &Arc<Node>, query: &PageQuery) -> String {
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
          <meta name=\"color-scheme\" content=\"light dark\">{refresh}\
          <title>{own} · Tandem</title><link rel=\"icon\" href=\"data:,\"><style>{STYLE}</style></head><body>\n\
-         <header><h1>{own}</h1><p>Tandem {version}, speaks Nacos {nacos} · {mode} · <b>{status}</b></p></header>\n",
+         <header><h1>{own}</h1><p>Tandem {version}, emulates the API of Nacos {nacos} · {mode} · <b>{status}</b></p></header>\n",
         own = text(own),
         version = env!("CARGO_PKG_VERSION"),
         nacos = node.compat().version(),

@@ -26,7 +26,7 @@ use super::Node;
 type LockOutcome<'a> = BoxFuture<'a, Result<Option<u32>, NamingError>>;
 
 fn still_starting() -> NamingError {
-    NamingError::Nacos(500, "this node still starts".to_owned())
+    NamingError::Nacos(500, "this node is still starting".to_owned())
 }
 
 /// What a node needs from its kind of cluster. No method has a default, so no kind can forget one.

@@ -120,7 +120,7 @@ impl Replication for Nacos2Replication {
 
     fn backup<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, anyhow::Result<Source>> {
         Box::pin(async move {
-            let groups = self.membership.get().context("this node still starts")?.groups();
+            let groups = self.membership.get().context("this node is still starting")?.groups();
             groups.backup(node.database()?, node.settings.address()).await
         })
     }
@@ -131,7 +131,10 @@ impl Replication for Nacos2Replication {
 
     fn obstacle_to_lock_owners(&self, _: &Node) -> Option<String> {
         let version = self.version;
-        Some(format!("a cluster of Nacos {version} has no locks with owners: they come with `tandem-server finish`"))
+        Some(format!(
+            "a cluster of Nacos {version} does not support locks with owners: complete the migration with \
+             `tandem-server finish` first"
+        ))
     }
 
     fn look_at_locks(&self, _: &Node, look: &mut dyn FnMut(&LockTable)) {

@@ -89,7 +89,7 @@ impl Replication for OwnReplication {
             if group.writer.note(&own).is_some() != is_raised
                 && let Err(error) = group.writer.change_note(&own, is_raised.then_some("true")).await
             {
-                tracing::debug!(%error, "the note about the isolation of this node is not changed yet");
+                tracing::debug!(%error, "the record of this node's isolation could not be updated yet");
                 return false;
             }
             is_raised && {
@@ -104,7 +104,7 @@ impl Replication for OwnReplication {
     fn backup<'a>(&'a self, node: &'a Node) -> BoxFuture<'a, anyhow::Result<Source>> {
         Box::pin(async move {
             let database = node.database()?;
-            let group = node.persistent.get().context("this node still starts")?;
+            let group = node.persistent.get().context("this node is still starting")?;
             Source::of_node(group, database, node.settings.address()).await
         })
     }
@@ -116,7 +116,10 @@ impl Replication for OwnReplication {
     fn obstacle_to_lock_owners(&self, node: &Node) -> Option<String> {
         let peers = node.members.peers();
         let member = peers.iter().find(|peer| peer.lacks_lock_owners())?;
-        Some(format!("the member {} has no locks with owners: replace it by Tandem 0.3.0 or later", member.address))
+        Some(format!(
+            "the member {} does not support locks with owners: replace it with Tandem 0.3.0 or later",
+            member.address
+        ))
     }
 
     fn look_at_locks(&self, node: &Node, look: &mut dyn FnMut(&LockTable)) {
@@ -194,7 +197,7 @@ fn start_survey(node: &Node) {
             if let Some(Err(error)) = tls.as_ref().map(|tls| tandem_common::tasks::wait(|| tls.reload()))
                 && warning.is_due()
             {
-                tracing::warn!("the former certificates stay in use, and the next start would fail: {error}");
+                tracing::warn!("the previous certificates stay in use, and the next start would fail: {error}");
             }
         }
     });

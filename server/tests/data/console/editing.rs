@@ -20,7 +20,7 @@ fn the_second_of_two_editors_sees_the_conflict_and_contents_keep_their_bytes() {
         tab.go(&editor("shared")).log_in("nacos", "secret").fill(&[("content", content)]).act("review");
     }
     first.act("publish");
-    second.act("publish").shows("#conflict", "Somebody changed").shows(".del", "a=1");
+    second.act("publish").shows("#conflict", "Somebody else changed").shows(".del", "a=1");
     assert_eq!([second.text("textarea"), api.read("", "shared").unwrap()], ["a=0\nb=2\n", "a=1\n"]);
     second.fill(&[("content", "a=1\nb=2\n")]).act("review").lacks("#conflict").act("publish");
     assert_eq!(api.read("", "shared").unwrap(), "a=1\nb=2\n");
@@ -28,13 +28,13 @@ fn the_second_of_two_editors_sees_the_conflict_and_contents_keep_their_bytes() {
     // A changed description is a conflict too, and so is a name that exists.
     second.go(&editor("shared")).prepend("c=3\n");
     first.go(&editor("shared")).fill(&[("desc", "theirs")]).act("review").act("publish");
-    second.act("review").shows("#conflict", "Somebody changed").shows("del", "theirs");
+    second.act("review").shows("#conflict", "Somebody else changed").shows("del", "theirs");
     second.go("edit").fill(&[("dataId", "shared"), ("content", "new")]).act("review").shows("#conflict", "exists");
     second
         .go("edit")
         .fill(&[("dataId", "no good"), ("content", "kept")])
         .act("review")
-        .shows("#error", "without blanks")
+        .shows("#error", "may contain only letters")
         .shows("textarea", "kept");
 
     // The session ends between the diff and the publication.

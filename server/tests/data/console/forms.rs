@@ -259,7 +259,7 @@ impl<'a> Scene<'a> {
 
     #[track_caller]
     fn is_conflict(&mut self, form: &Form, own: u8, other: u8) {
-        self.tab.shows("#conflict, #error", "Somebody changed");
+        self.tab.shows("#conflict, #error", "Somebody else changed");
         assert!(form.has_secret || self.tab.has(".diff .del"), "{} shows the other change", form.url);
         self.agrees(form, own, false);
         assert_eq!((form.served)(&self.api, other), 1, "{}", form.url);

@@ -68,7 +68,7 @@ fn the_buttons_of_a_release_that_has_ended_say_so() {
             (release.publish)(&api, "experiment");
             tab.go(&format!("config?{APP}"));
             (release.remove)(&api);
-            tab.follow("", button).shows("#error", "has ended already").lacks("#editor").keep_picture("ended");
+            tab.follow("", button).shows("#error", "has already ended").lacks("#editor").keep_picture("ended");
 
             (release.publish)(&api, "experiment");
             tab.go(&format!("config?{APP}")).follow("", button);
@@ -104,7 +104,10 @@ fn a_newer_release_is_shown_before_it_ends_and_the_history_brings_it_back() {
 
         tab.follow("", "Release to all").lacks("#lost");
         (release.publish)(&api, "newest");
-        tab.act("publish").shows("#conflict", "Somebody changed").shows("#lost .ins", "newest").keep_picture("lost");
+        tab.act("publish")
+            .shows("#conflict", "Somebody else changed")
+            .shows("#lost .ins", "newest")
+            .keep_picture("lost");
         tab.act("publish").shows("#content", "theirs").follow("", "History").follow("ended", "Diff");
         tab.shows("#version .del", "newest");
     }

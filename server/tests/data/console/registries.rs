@@ -41,7 +41,7 @@ fn a_server_is_created_edited_published_switched_and_deleted() {
     tab.press("#new")
         .fill(&[("number", "1.0")])
         .act("store")
-        .shows("#error", "exists already")
+        .shows("#error", "already exists")
         .browser
         .click("[name=latest]");
     tab.fill(&[("number", "2.0")]).act("store").shows("#endpoints", "10.0.0.1:8443").shows("#tools .tag", "disabled");

@@ -63,9 +63,7 @@ fn releases_for_some_clients_are_shown_and_never_end_in_silence() {
         .fill(&[("content", "beta"), ("beta", "127.0.0.2:8080")])
         .act("review")
         .shows("#error", "without ports");
-    tab.fill(&[("beta", "127.0.0.2;127.0.0.3"), ("desc", "lost")])
-        .act("review")
-        .shows("#error", "holds only a content");
+    tab.fill(&[("beta", "127.0.0.2;127.0.0.3"), ("desc", "lost")]).act("review").shows("#error", "has only content");
     tab.browser.eval("document.querySelector('[name=desc]').value = ''");
     tab.act("review").shows("#reach .warn", "0 / 2").act("publish").shows("#beta", "127.0.0.2,127.0.0.3");
     tab.go(&editor).fill(&[("content", "next"), ("beta", "127.0.0.1")]).act("review");

@@ -57,7 +57,7 @@ fn no_action_passes_without_its_permission_or_from_another_site() {
             let form = format!("do={action}&{INPUT}&{}=on", super::pick("own", "DEFAULT_GROUP", "d"));
             let (status, page) = send(&node, token, &format!("POST /console/{page}?{OWN}"), header, &form);
             // A selection does not tell whether a configuration that the user may not read exists.
-            status != 403 && !(status == 404 && page.contains("or you may not see it"))
+            status != 403 && !(status == 404 && page.contains("or you may not read it"))
         };
         actions.filter(passes).map(|(_, action)| action).collect::<Vec<_>>()
     };

@@ -39,7 +39,7 @@ fn a_service_is_created_checked_described_emptied_and_deleted() {
     assert_eq!([&cluster["healthyCheckPort"], &cluster["useInstancePortForCheck"]], [&json!(9), &json!(false)]);
 
     tab.browser.write("[id='check '] [name=cluster]", "DEFAULT");
-    tab.press("[id='check '] button").shows("#error", "exists already");
+    tab.press("[id='check '] button").shows("#error", "already exists");
     // The login cannot keep a password, so nothing is saved without it.
     tab.fill(&[("password", "another")]).end_login().act("check").shows("#login", "password or file again");
     tab.log_in("nacos", "secret").shows("#error", "enter it again").shows("[name=user]", "probe");

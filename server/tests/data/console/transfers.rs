@@ -124,7 +124,7 @@ fn ticks_outlast_paging_and_a_search_and_all_results_can_be_selected() {
     tab.go("clone")
         .choose("to", "prod")
         .act("clone")
-        .shows("#error", "no configuration with a content")
+        .shows("#error", "no configuration that is published to all clients")
         .had_no_errors();
 }
 

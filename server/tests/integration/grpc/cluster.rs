@@ -259,7 +259,7 @@ async fn locks_with_owners_wait_for_the_upgrade_of_every_member() {
     let lock = serde_json::json!({"lockOperationEnum": "ACQUIRE", "lockInstance": {"key": "a", "lockType": "REENTRANT", "owner": "a"}});
     let acquire = async || client.ask("LockOperationRequest", lock.clone()).await.1;
     nodes[1].members.say(TANDEM, "0.2.0".into());
-    let cause = format!("the member {} has no locks with owners", nodes[1].settings.address());
+    let cause = format!("the member {} does not support locks with owners", nodes[1].settings.address());
     eventually("the member is named", async || {
         acquire().await["message"].as_str().is_some_and(|it| it.contains(&cause))
     })

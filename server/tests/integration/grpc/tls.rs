@@ -79,7 +79,7 @@ fn an_unusable_setting_is_named() {
     for (tls, name) in [
         (TlsSettings { chain: file("missing.pem"), ..usual() }, "certChainFile"),
         (TlsSettings { chain: file("key.pem"), ..usual() }, "certChainFile"),
-        (TlsSettings { key: file("certificate.pem"), ..usual() }, "without a password"),
+        (TlsSettings { key: file("certificate.pem"), ..usual() }, "unencrypted"),
         (TlsSettings { key: file("client-key.pem"), ..usual() }, "the key of the first certificate"),
         (TlsSettings { client_issuers: Some(file("key.pem")), ..usual() }, "trustCollectionCertFile"),
         (TlsSettings { protocols: vec!["TLSv1.1".into()], ..usual() }, "protocols"),

@@ -261,7 +261,7 @@ fn another_secret_does_not_join_and_a_lost_quorum_is_named() {
     let mut cluster = Cluster::new(Kind::Discovered);
     cluster.until_voters(3);
     cluster.launch(3, "-Dnacos.core.auth.server.identity.value=the-secret-of-strangers");
-    until("the stranger says why it is alone", || cluster.log(3).contains("is no member: it has another secret"));
+    until("the stranger says why it is alone", || cluster.log(3).contains("is not a member. It has another secret"));
     cluster.stop(1..3);
     until("the last node says what is wrong", || cluster.log(0).contains("has lost its quorum"));
     assert!(!cluster.is_ready(3) && !cluster.log(0).contains(&format!(":{}", cluster.ports[3])));

@@ -99,6 +99,7 @@ fn append(folder: &Path, trail: Trail, bytes_max: u64, line: &str) -> io::Result
 fn lost(folder: &Path, error: &io::Error) {
     metrics::audit_record_lost();
     if LOSS.is_due() {
-        tracing::warn!(folder = %folder.display(), %error, "audit records are lost; tandem.audit.dir names the folder");
+        tracing::warn!(folder = %folder.display(), %error, "audit records are being lost; check the directory in \
+            tandem.audit.dir");
     }
 }

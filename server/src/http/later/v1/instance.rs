@@ -114,7 +114,7 @@ pub(super) async fn edit_metadata(node: &Node, request: &Request) -> Result<Resp
     params.required("metadata")?;
     let given = metadata_of(node, request)?.unwrap_or_default();
     let named = instance_metadata::addresses(&params.optional("instances", "[]"))
-        .ok_or_else(|| ApiError::illegal("Param 'instances' is no JSON array of instances"))?;
+        .ok_or_else(|| ApiError::illegal("Param 'instances' is not a JSON array of instances"))?;
     let action = if request.method == Method::PUT { Action::Update } else { Action::Remove };
     node.naming.comes_to_know(&id, named.last()).await;
     let updated = node.naming.edit_metadata(&id, &node.naming.registered(&id, &named), &given, action).await?;
