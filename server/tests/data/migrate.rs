@@ -94,6 +94,21 @@ fn a_second_run_follows_the_source_and_names_what_is_gone_there() {
 }
 
 #[test]
+fn an_unhealthy_instance_of_a_service_without_settings_stays_unhealthy() {
+    let (source, target) = (standalone(), standalone());
+    source.write("POST /v1/ns/instance", "serviceName=db&ip=127.0.0.9&port=1&ephemeral=false&healthy=false");
+
+    let (code, said) = tool(&["migrate", "--from", &url(&source), "--to", &url(&target)], &[]);
+
+    assert_eq!(code, 0, "{said}");
+    for node in [&source, &target] {
+        let list: Value = serde_json::from_str(&node.get("/v1/ns/instance/list?serviceName=db").1).unwrap();
+        assert_eq!(list["hosts"][0]["healthy"], false, "{list}");
+        assert_eq!(list["reachProtectionThreshold"], false, "{list}");
+    }
+}
+
+#[test]
 fn a_second_run_undoes_no_write_at_the_target() {
     let (source, target, state) = (standalone(), standalone(), tempfile::tempdir().unwrap());
     let migrate = |more: &[&str]| {

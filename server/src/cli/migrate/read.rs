@@ -320,9 +320,14 @@ fn of_instance(instance: &Value, of_cluster: &Params) -> Option<Item> {
     Some(Item { unchecked, ..Item::new(Kind::Instance, key, fields) })
 }
 
-/// Drops the services and clusters that clients create again when they register: those without persistent instances
-/// and without settings.
+/// Drops the services and clusters without settings that a registration creates again.
 pub(super) fn lasting(mut items: Vec<Item>) -> Vec<Item> {
+    // From Nacos 2.0 on, a service whose settings were written has a protection threshold, even if it is 0. The target would
+    // then list the instances as healthy whenever all of them are unhealthy, which the source does not do.
+    if items.iter().all(|item| item.kind == Kind::Instance || item.is_pristine()) {
+        items.retain(|item| item.kind == Kind::Instance);
+        return items;
+    }
     // The key of an item begins with the keys of its service and its cluster.
     const SERVICE_PARTS: usize = 2;
     const CLUSTER_PARTS: usize = 3;
