@@ -19,9 +19,9 @@ impl Finish {
             println!("The migration of {} is complete. The node uses Tandem's own replication.", home.display());
         } else {
             println!(
-                "{} is {}. When all members are running and have received this command, they restart with Tandem's \
-                 own replication. Nacos nodes cannot rejoin afterwards. The node's log reports which members it is \
-                 waiting for.",
+                "The migration of {} is at the stage \"{}\". When all members are running and have received this \
+                 command, they restart with Tandem's own replication. Nacos nodes cannot rejoin afterwards. The \
+                 node's log reports which members it is waiting for.",
                 home.display(),
                 progress.stage()
             );

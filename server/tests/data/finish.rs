@@ -179,7 +179,7 @@ fn a_skipped_or_repeated_step_only_delays_it_and_then_tls_and_the_embedded_datab
     let (code, said) = standalone().tool(&["finish"]);
     assert!(code == 2 && said.contains("not a member of a Nacos 2.x or 3.x cluster"), "{said}");
     for node in [&nodes[0], &nodes[1], &nodes[0]] {
-        assert!(node.run(&["finish"]).contains("is asked"));
+        assert!(node.run(&["finish"]).contains("is at the stage \"asked\""));
     }
     let skipped = format!("waits for 127.0.0.1:{}", nodes[2].port);
     nodes[0].start().until("it names the member", |node| node.is_ready() && node.log().contains(&skipped));

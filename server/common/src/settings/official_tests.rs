@@ -139,7 +139,7 @@ fn a_file_that_cannot_be_read_is_named_with_line_and_cause() {
     let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
     let on = "nacos.core.auth.enabled=true\n";
     for (name, bytes, said) in [
-        (PROPERTIES, [b"a=1\n".to_vec(), utf16(on)].concat(), "line 2: it has NUL bytes"),
+        (PROPERTIES, [b"a=1\n".to_vec(), utf16(on)].concat(), "line 2: it contains NUL bytes"),
         (PROPERTIES, [utf16("\u{feff}a=1\n"), on.into()].concat(), "line 2: it is not UTF-8"),
         (PROPERTIES, b"\xff\xfe\0\0a\0\0\0".to_vec(), "line 1: it has NUL bytes"),
         (PROPERTIES, b"\ndb.password=\xc3\xdc\xc2\xeb".to_vec(), "line 2: it is not UTF-8"),
@@ -165,7 +165,7 @@ fn a_file_that_cannot_be_read_is_named_with_line_and_cause() {
 fn ascii_that_is_appended_to_utf_16_is_named_by_its_line() {
     let bytes = b"\xff\xfe#\0\n\0server.port=8849".to_vec();
     let notes = Home::with_bytes(&[(PROPERTIES, bytes)]).load(&[], ALONE).unwrap().notes;
-    assert!(matches!(&notes[..], [Note::Warning(said)] if said.contains("line 2 has no key")), "{notes:?}");
+    assert!(matches!(&notes[..], [Note::Warning(said)] if said.contains("line 2 contains no key")), "{notes:?}");
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn a_critical_setting_that_is_not_honoured_prevents_the_start() {
         ("db.pasword=hidden", "", "write db.password"),
         ("spring.datasource.url=jdbc:mysql://h/d", "", "remove it"),
         ("spring.sql.init.platform=oracle", "", "mysql, postgresql, or derby"),
-        ("nacos.core.auth.system.type=oidc", "", "no OIDC"),
+        ("nacos.core.auth.system.type=oidc", "", "neither OIDC"),
         ("nacos.core.auth.system.type=nacos\nnacos.plugin.auth.type=oidc", "", "neither OIDC nor plugins"),
         ("nacos.plugin.auth.own.rule=x", "", "remove it"),
         ("nacos.plugin.datasource.db.urls=x", "", "remove it"),

@@ -155,7 +155,7 @@ fn a_wrong_value_stops_the_start_with_one_sentence() {
         (("X", ""), [ALONE, &["-Dnacos.http.timeout=-1"]].concat(), "milliseconds from 2"),
         (("X", ""), [ALONE, &["-Dserver.max-http-header-size=8kb"]].concat(), "a size such as"),
         (("X", ""), [ALONE, &["-Dserver.max-http-header-size=0"]].concat(), "a size such as"),
-        (("NACOS_AUTH_ENABLE", "true"), ALONE.to_vec(), "secret.key is not set: make a key with"),
+        (("NACOS_AUTH_ENABLE", "true"), ALONE.to_vec(), "secret.key is not set: generate a key with"),
         (("FUNCTION_MODE", "config"), ALONE.to_vec(), "this node cannot run the configuration module alone"),
         (("FUNCTION_MODE", "some"), ALONE.to_vec(), "all or naming"),
     ] {

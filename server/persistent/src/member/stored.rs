@@ -124,7 +124,7 @@ async fn opened(
                     "persistent data is damaged: {why}. Restore a backup with `tandem-server restore FILE --force`, or \
                      keep what is intact with `{}`{}",
                     recover_command(settings),
-                    loss.map(|loss| format!(" and its --force; then {loss}")).unwrap_or_default()
+                    loss.map(|loss| format!(", to which you must add --force, because {loss}")).unwrap_or_default()
                 ),
                 (Some((me, members, client)), _) => {
                     wait_for_leader(GROUP, me, members, client, &why, settings).await;
