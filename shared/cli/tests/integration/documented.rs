@@ -80,3 +80,33 @@ fn every_relative_link_leads_to_a_file() {
     assert!(count > 50, "only {count} links were found");
     assert!(broken.is_empty(), "{broken:#?}");
 }
+
+/// The anchors that GitHub gives the headings of a page, and those that the page sets in HTML.
+fn anchors(page: &str) -> Vec<String> {
+    let outside_code = page.split("```").step_by(2).flat_map(str::lines);
+    let headings = outside_code.filter(|line| line.starts_with('#')).map(|line| line.trim_start_matches('#').trim());
+    let anchor = |heading: &str| {
+        let kept = heading.chars().filter(|it| it.is_alphanumeric() || [' ', '-', '_'].contains(it));
+        kept.collect::<String>().to_lowercase().replace(' ', "-")
+    };
+    let in_html = page.split("<a id=\"").skip(1).filter_map(|rest| rest.split('"').next());
+    headings.map(anchor).chain(in_html.map(str::to_owned)).collect()
+}
+
+#[test]
+fn every_link_to_a_heading_finds_it() {
+    let mut count = 0;
+    let mut broken = Vec::new();
+    for (path, text) in pages() {
+        let targets = text.split("](").skip(1).filter_map(|rest| rest.split(')').next()?.split_once('#'));
+        for (file, anchor) in targets.filter(|(file, _)| !file.contains([':', ' '])) {
+            let page = if file.is_empty() { path.clone() } else { path.parent().unwrap().join(file) };
+            count += 1;
+            if !anchors(&std::fs::read_to_string(page).unwrap_or_default()).iter().any(|known| known == anchor) {
+                broken.push(format!("{}: {file}#{anchor}", path.display()));
+            }
+        }
+    }
+    assert!(count > 50, "only {count} links were found");
+    assert!(broken.is_empty(), "{broken:#?}");
+}
