@@ -20,10 +20,10 @@ pub(crate) const REQUIRE_VARIABLE: &str = "TANDEM_REQUIRE_REFERENCE";
 /// Say which launchers and privileges this machine has.
 #[derive(Debug, Args)]
 pub struct MachineArgs {
-    /// Unpacked official distribution to look at
+    /// Directory of an unpacked Nacos distribution to check
     #[arg(long, value_name = "DIR")]
     nacos_home: Option<PathBuf>,
-    /// Print JSON
+    /// Print the result as JSON
     #[arg(long)]
     json: bool,
 }
@@ -107,7 +107,7 @@ impl ReferenceSource {
 /// Checks this machine. Runs the tools only with `--version`.
 pub async fn doctor(nacos_home: Option<&Path>) -> Doctor {
     let jdk = check_jdk();
-    let maven = check_tool("Maven", "mvn", "-version", "fetches real Nacos once; install Maven 3 (`mvn`)");
+    let maven = check_tool("Maven", "mvn", "-version", "is needed to download Nacos; install Maven 3 (`mvn`)");
     let (engine, has_official_image) = check_docker().await;
     let home = check_nacos_home(nacos_home);
     let cache = check_cache();
@@ -122,7 +122,7 @@ pub async fn doctor(nacos_home: Option<&Path>) -> Doctor {
         recordings: recordings_dir(),
     });
     let cargo =
-        check_tool("Rust", "cargo", "--version", "builds tandem-server from a checkout; install it from rustup.rs");
+        check_tool("Rust", "cargo", "--version", "is needed to build tandem-server from a checkout; install it from rustup.rs");
     let (namespaces, clocks) = (check_namespaces(), check_clocks());
     let mut rows = vec![cargo, jdk, maven, engine, cache, home, namespaces, clocks, recordings];
     rows.extend(Sdk::ALL.map(check_client));
@@ -139,7 +139,7 @@ impl Doctor {
     pub fn require(&self) -> anyhow::Result<()> {
         if is_reference_required() && !self.reference.source.is_real() {
             bail!(
-                "{REQUIRE_VARIABLE}=1 demands real Nacos, and there is none: {}",
+                "{REQUIRE_VARIABLE}=1 requires a Nacos server, but none can be started: {}",
                 self.reference.passed_over.join("; ")
             );
         }
@@ -153,9 +153,9 @@ impl Doctor {
             let mark = if row.state == State::Ok { "ok     " } else { "missing" };
             let _ = writeln!(text, "{mark}  {:<20} {}", row.name, row.detail);
         }
-        let _ = writeln!(text, "\nreal Nacos: {}", self.reference.source.describe());
+        let _ = writeln!(text, "\nNacos reference: {}", self.reference.source.describe());
         for reason in &self.reference.passed_over {
-            let _ = writeln!(text, "  not taken: {reason}");
+            let _ = writeln!(text, "  not used: {reason}");
         }
         text
     }
@@ -216,8 +216,8 @@ fn decide(found: &Found<'_>) -> Reference {
         }
         match (found.docker, found.official_image) {
             (true, true) => break 'source ReferenceSource::Docker { image: official_image() },
-            (true, false) => passed_over.push(format!("{} is not here and cannot be pulled", official_image())),
-            (false, _) => passed_over.push("no Docker engine answers".to_owned()),
+            (true, false) => passed_over.push(format!("{} is not available locally and cannot be pulled", official_image())),
+            (false, _) => passed_over.push("no Docker engine responds".to_owned()),
         }
         match (found.java, found.maven || found.cached) {
             (true, true) => {
@@ -225,7 +225,7 @@ fn decide(found: &Found<'_>) -> Reference {
                 break 'source ReferenceSource::Maven { versions };
             }
             (false, _) => passed_over.push("there is no Java runtime".to_owned()),
-            (true, false) => passed_over.push("there is Java, but no Maven to fetch the jars".to_owned()),
+            (true, false) => passed_over.push("Java is installed, but there is no Maven to download the jars".to_owned()),
         }
         match &found.recordings {
             Some(dir) => ReferenceSource::Recordings { dir: dir.clone() },
@@ -296,14 +296,14 @@ async fn check_docker() -> (Row, bool) {
         anyhow::Ok((engine.version().await?, engine.can_have(&image).await))
     };
     match found.await {
-        Ok((version, true)) => (ok(NAME, format!("version {version}, and {image} can be had")), true),
+        Ok((version, true)) => (ok(NAME, format!("version {version}, and {image} is available")), true),
         Ok((version, false)) => {
-            let stand_in = "compat/docker/stand-in/build makes an image that takes its place";
-            (ok(NAME, format!("version {version}, but {image} is not here and cannot be pulled; {stand_in}")), false)
+            let stand_in = "compat/docker/stand-in/build builds a substitute image";
+            (ok(NAME, format!("version {version}, but {image} is not available locally and cannot be pulled; {stand_in}")), false)
         }
         Err(_) => {
-            let help = "docker: targets and the official image need one, start it or set DOCKER_HOST";
-            (missing(NAME, format!("no engine answers; {help}")), false)
+            let help = "`docker:` targets and the official image need an engine, so start it or set DOCKER_HOST";
+            (missing(NAME, format!("no engine responds; {help}")), false)
         }
     }
 }
@@ -311,7 +311,7 @@ async fn check_docker() -> (Row, bool) {
 fn check_cache() -> Row {
     const NAME: &str = "reference cache";
     let Ok(dir) = cache_dir() else {
-        return missing(NAME, "there is no place for fetched jars; set TANDEM_CACHE to a directory");
+        return missing(NAME, "there is no directory for downloaded jars; set TANDEM_CACHE to a directory");
     };
     let mut good = Vec::new();
     for artifact in &ARTIFACTS {
@@ -323,9 +323,9 @@ fn check_cache() -> Row {
         }
     }
     if good.is_empty() {
-        return missing(NAME, format!("{} holds no Nacos yet; the first launch fetches it with Maven", dir.display()));
+        return missing(NAME, format!("{} does not contain Nacos yet; the first run downloads it with Maven", dir.display()));
     }
-    ok(NAME, format!("{} holds Nacos {} with every pinned hash right", dir.display(), good.join(", ")))
+    ok(NAME, format!("{} contains Nacos {}, and all jars match their pinned hashes", dir.display(), good.join(", ")))
 }
 
 /// The requirements of the program on an official client.
@@ -352,7 +352,7 @@ fn check_nacos_home(dir: Option<&Path>) -> Row {
         Some((dir, Ok(version))) => ok(NAME, format!("Nacos {version} in {}", dir.display())),
         Some((_, Err(error))) => missing(NAME, format!("{error:#}")),
         None => {
-            missing(NAME, "none was named; give the directory of an unpacked one with --nacos-home to launch from it")
+            missing(NAME, "not specified; to start Nacos from an unpacked distribution, pass its directory with --nacos-home")
         }
     }
 }
@@ -360,7 +360,7 @@ fn check_nacos_home(dir: Option<&Path>) -> Row {
 fn check_namespaces() -> Row {
     const NAME: &str = "namespaces";
     match network::check() {
-        Ok(()) => ok(NAME, "this user may make them, so nodes can have a network and disks of their own to be broken"),
+        Ok(()) => ok(NAME, "this user can create namespaces, so the harness can inject network and disk faults"),
         Err(why) => missing(NAME, why),
     }
 }

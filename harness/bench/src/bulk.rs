@@ -81,7 +81,7 @@ pub(crate) async fn place(session: &Session<'_>, instances: &[Instance]) -> Resu
     let population = census::by_service(instances);
     for client in session.clients {
         let late = census::wait_complete(session, client, &population).await;
-        ensure!(late.is_empty(), "{} does not show {} of {} services", client.address(), late.len(), population.len());
+        ensure!(late.is_empty(), "{} does not list {} of {} services", client.address(), late.len(), population.len());
     }
     Ok(())
 }
@@ -125,7 +125,7 @@ pub(super) fn allow_connections(count: usize) -> Result<(), String> {
     // If this fails, the present limit counts.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     match getrlimit(Resource::Nofile).current.filter(|it| count as u64 + OTHER_FILES > *it) {
-        Some(limit) => Err(format!("{count} connections do not fit into the limit of {limit} open files (ulimit -n)")),
+        Some(limit) => Err(format!("{count} connections exceed the limit of {limit} open files; raise it with ulimit -n")),
         None => Ok(()),
     }
 }

@@ -57,7 +57,7 @@ impl Experiment for Fleet {
 
     fn run<'a>(&'a self, session: &'a Session<'_>) -> LocalBoxFuture<'a, Result<Done>> {
         Box::pin(async move {
-            ensure!(session.api().protocol == Protocol::Grpc, "a fleet needs nodes that serve gRPC");
+            ensure!(session.api().protocol == Protocol::Grpc, "the fleet benchmark needs nodes that support gRPC");
             let warm_up = self.warm_up(&session.tag);
             let cold = live(session, &warm_up, &[Phase::Start, Phase::Deployment, Phase::Configuration]).await?;
             let wrong = cold.iter().find(|it| it.errors > 0);
@@ -69,7 +69,8 @@ impl Experiment for Fleet {
             let mut rows = live(session, &plan, &Vec::from_iter(phases)).await?;
             if let Some(row) = rows.first_mut().filter(|_| victim(session).is_none()) {
                 row.notes
-                    .push("no node was lost: that needs several nodes that this run has started as processes".into());
+                    .push("the node failure was skipped, because it needs several nodes that this run has started as \
+                         processes".into());
             }
             Ok(Done { observations: rows, left_behind: None })
         })
@@ -89,7 +90,7 @@ async fn live(session: &Session<'_>, plan: &FleetPlan, phases: &[Phase]) -> Resu
         configs::place(session, &ids, &FleetPlan::content(Phase::Start)).await?;
         if session.cluster.workers().is_none() {
             bulk::allow_connections(plan.connections()).map_err(anyhow::Error::msg)?;
-            let access = nodes.first().context("a cluster without nodes")?.access.clone();
+            let access = nodes.first().context("the cluster has no nodes")?.access.clone();
             let addresses = nodes.iter().map(|it| it.address.clone()).collect();
             let mut applications = Applications::new(plan.clone(), addresses, access, (0, 1));
             return measure(session, plan, phases, async |phase| Ok(applications.run(phase).await?)).await;
@@ -120,12 +121,12 @@ async fn measure(
     let (mut rows, cluster) = (Vec::new(), session.cluster);
     let own_cpu = || procfs::cpu_seconds(std::process::id()).filter(|_| cluster.workers().is_none());
     for &phase in phases {
-        session.progress.status(&format!("{} applications at {}: {}", plan.applications, cluster.target, phase.name()));
+        session.progress.status(&format!("{} applications on {}: {}", plan.applications, cluster.target, phase.name()));
         let (before, own_before) = (cluster.cpu_seconds(), own_cpu());
         let kill = async {
             let Some(pid) = victim(session).filter(|_| phase == Phase::Loss) else { return Ok(()) };
             sleep(LEAD).await;
-            kill_process(pid, Signal::KILL).context("the last node cannot be killed")
+            kill_process(pid, Signal::KILL).context("cannot kill the last node")
         };
         let (tally, ()) = tokio::try_join!(run(phase), kill)?;
         ensure!(phase != Phase::Loss || tally.reconnects.count > 0, "no connection noticed the loss of a node");
@@ -163,10 +164,10 @@ fn verdict(phase: Phase, tally: &Tally) -> Option<Observation> {
     row.errors = behind.count;
     let name = phase.name();
     row.notes.extend(
-        behind.first.iter().map(|it| format!("{} applications are behind after the {name}; {it}", behind.count)),
+        behind.first.iter().map(|it| format!("{} applications have outdated data after the phase \"{name}\"; {it}", behind.count)),
     );
     let unplanned = reconnects.first.iter().filter(|_| phase != Phase::Loss);
-    row.notes.extend(unplanned.map(|it| format!("{} reconnects, the first because {it}", reconnects.count)));
+    row.notes.extend(unplanned.map(|it| format!("{} reconnections; the first happened because {it}", reconnects.count)));
     (!row.values.is_empty() || !row.notes.is_empty()).then_some(row)
 }
 

@@ -60,18 +60,18 @@ use tokio_util::sync::CancellationToken;
 const SAMPLES_MIN: usize = 3;
 
 /// Why an experiment that [needs HTTP v1](Experiment::needs_v1) takes no other protocol.
-pub const NEEDS_V1: &str = "it measures requests of HTTP v1, and takes no other --protocol";
+pub const NEEDS_V1: &str = "it measures HTTP v1 requests, and supports no other --protocol";
 
 /// An error of an experiment that is not the fault of its target. Every other error fails the run.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NotMeasured {
-    #[error("there was no time left for it")]
+    #[error("the time limit was reached before this measurement")]
     NoTime,
-    #[error("one node has nobody to agree with")]
+    #[error("it needs more than one node")]
     SingleNode,
-    #[error("its nodes share no configurations; `tandem bench config` gives them a database")]
+    #[error("the nodes do not share configurations; use `tandem bench config`, which gives them a database")]
     NoSharedConfigurations,
-    #[error("{0}, so its writes would be too cheap")]
+    #[error("{0}, so its writes would be unrealistically fast")]
     NoFsync(String),
 }
 
@@ -181,7 +181,7 @@ impl Session<'_> {
     /// Shows the progress of an experiment.
     pub fn show(&self, experiment: &str, done: usize, planned: usize) {
         let (round, target) = (self.round + 1, &self.cluster.target);
-        self.progress.status(&format!("{experiment} at {target}, round {round}: {done}/{planned}"));
+        self.progress.status(&format!("{experiment} on {target}, round {round}: {done}/{planned}"));
     }
 
     /// If a series of samples must end early, returns the note that says so. Even without time left, a series gets
@@ -190,7 +190,7 @@ impl Session<'_> {
         let why = if self.stop.is_cancelled() {
             "the run was interrupted"
         } else if done >= SAMPLES_MIN && self.is_over() {
-            "its time was used up"
+            "the time limit was reached"
         } else {
             return None;
         };

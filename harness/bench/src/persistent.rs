@@ -78,7 +78,7 @@ pub(super) fn fsync_note(nodes: &[Node]) -> &'static str {
             "each write is on disk (fsync) before its acknowledgement, unless the run sets \
              nacos.core.protocol.raft.data.sync=false"
         }
-        false => "whether each write is on disk before its acknowledgement is not known of this server",
+        false => "it is not known whether this server syncs each write to disk before it acknowledges the write",
     }
 }
 
@@ -86,7 +86,7 @@ pub(super) fn fsync_note(nodes: &[Node]) -> &'static str {
 fn unsynced(node: &Node) -> Option<String> {
     let (address, home) = (&node.address, node.logs.as_ref()?.parent()?);
     if statfs(home).is_ok_and(|it| it.f_type == TMPFS) {
-        return Some(format!("{address} keeps its data in memory (TMPDIR names another folder)"));
+        return Some(format!("{address} keeps its data on a memory file system (set TMPDIR to a directory on disk)"));
     }
     let properties = fs::read_to_string(home.join("conf/application.properties")).unwrap_or_default();
     (!syncs(&properties)).then(|| format!("{address} runs with {SYNC}=false"))

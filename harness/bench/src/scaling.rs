@@ -116,7 +116,7 @@ async fn measure(session: &Session<'_>, plan: Scaling, placed: &mut Vec<Instance
         let left = session.deadline.saturating_duration_since(Instant::now());
         let Size { services, per_service } = size;
         let obstacle = match session.api().protocol {
-            _ if session.stop.is_cancelled() || needed > left => Some("no time was left for them".to_owned()),
+            _ if session.stop.is_cancelled() || needed > left => Some("the time limit was reached".to_owned()),
             // A connection holds one instance of a service, and services spread unevenly over the nodes.
             Protocol::Grpc => bulk::allow_connections(per_service + per_service / 2).err(),
             _ => None,
@@ -168,7 +168,7 @@ async fn point(session: &Session<'_>, plan: LoadPlan, size: Size, placed: &[Inst
     rows.extend(traffic(session, plan, registrations).await?);
     for (name, calls) in kinds {
         session.progress.status(&format!(
-            "{name} at {}, {} services of {} instances",
+            "{name} on {}, {} services of {} instances",
             session.cluster.target, size.services, size.per_service
         ));
         // A deadline in the middle of a point would shorten the load, and its figures could not be compared.

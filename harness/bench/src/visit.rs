@@ -32,7 +32,7 @@ pub async fn run(mut session: Session<'_>, plan: &[&Planned]) -> Visit {
             visit.skipped.push(skipped(part.name(), NEEDS_V1));
             continue;
         }
-        session.progress.status(&format!("{} at {}, round {}", part.name(), session.cluster.target, session.round + 1));
+        session.progress.status(&format!("{} on {}, round {}", part.name(), session.cluster.target, session.round + 1));
         session.deadline = Instant::now() + part.limit;
         match part.experiment.run(&session).await {
             Ok(done) => {

@@ -134,7 +134,7 @@ impl Visit {
 
 /// The node that is asked, and the file with the notes about its cluster. Neither depends on the order of the URLs.
 fn place(nodes: &[Node]) -> Result<(Node, PathBuf)> {
-    let node = nodes.iter().min_by_key(|it| &it.address).context("a cluster without nodes")?;
+    let node = nodes.iter().min_by_key(|it| &it.address).context("the cluster has no nodes")?;
     let name: String = node.address.chars().map(|it| if it.is_ascii_alphanumeric() { it } else { '-' }).collect();
     Ok((node.clone(), cache_dir()?.join("visits").join(format!("{name}.json"))))
 }

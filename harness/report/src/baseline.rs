@@ -59,14 +59,14 @@ impl Move {
         match self {
             Move::NewlyFailing => ("Newly failing", "newly failing"),
             Move::FurtherOff => ("Differing in more ways than before", "differing in more ways"),
-            Move::NoLongerJudged => ("No longer judged", "no longer judged"),
+            Move::NoLongerJudged => ("No longer tested", "no longer tested"),
             Move::Vanished => ("Vanished", "vanished"),
-            Move::NowKept => ("Differing on purpose, which passed before", "differing on purpose"),
+            Move::NowKept => ("New intentional differences", "with a new intentional difference"),
             Move::NewlyPassing => ("Newly passing", "newly passing"),
             Move::Appeared => ("New cases", "new"),
-            Move::Worse => ("Worse", "worse in ratio"),
-            Move::RatioVanished => ("Ratios that vanished", "ratios vanished"),
-            Move::Better => ("Better", "better in ratio"),
+            Move::Worse => ("Worse", "with a worse ratio"),
+            Move::RatioVanished => ("Missing ratios", "ratios missing"),
+            Move::Better => ("Better", "with a better ratio"),
             Move::Inconclusive => ("Inconclusive, because the rounds disagree", "inconclusive"),
         }
     }
@@ -103,7 +103,7 @@ impl Comparison {
         let moved = regressions.into_iter().chain(others);
         let words: Vec<String> =
             moved.map(|(it, lines)| format!("{} {}", format::count(lines.len() as u64), it.words().1)).collect();
-        let moved = if words.is_empty() { "nothing moved".to_owned() } else { words.join(", ") };
+        let moved = if words.is_empty() { "nothing changed".to_owned() } else { words.join(", ") };
         let verdict = if self.regressed() { "Regressed" } else { "No regression" };
         format!("{verdict} against {}: {moved}.", self.baseline)
     }
@@ -155,7 +155,7 @@ pub fn against(new: &Results, old: &Results, tolerance: f64) -> Result<Compariso
 
 fn aligned(new: &Results, old: &Results) -> Result<(), Unaligned> {
     let same = |what: &str, new: &str, old: &str| {
-        if new == old { Ok(()) } else { Err(Unaligned(format!("{what} was `{old}` then and is `{new}` now"))) }
+        if new == old { Ok(()) } else { Err(Unaligned(format!("{what} was `{old}` in the baseline and is `{new}` in the new run"))) }
     };
     same("the profile", &new.run.profile, &old.run.profile)?;
     let protocol = |it: &Results| {
@@ -229,7 +229,8 @@ fn compare_ratios(comparison: &mut Comparison, new: &Results, old: &Results, tol
     for (which, results) in [("new run", new), ("baseline", old)] {
         if !results.run.load.generator_kept_up {
             comparison.ratios_unjudged =
-                Some(format!("in the {which} the load generator fell behind, so its figures are not the targets'"));
+                Some(format!("the load generator fell behind in the {which}, so the figures of that run do not describe the \
+                     targets"));
             return;
         }
     }
@@ -252,7 +253,7 @@ fn compare_ratios(comparison: &mut Comparison, new: &Results, old: &Results, tol
             what.push_str(&format!(" ({})", variant_words(&ratio.variant)));
         }
         let figure = Figure {
-            what: format!("{what}, {target} over {other}"),
+            what: format!("{what}, {target} relative to {other}"),
             before,
             after,
             tolerance,

@@ -51,7 +51,7 @@ pub(super) fn disturbances(results: &Results, language: Language) -> Vec<String>
         for note in notes.iter().filter(|it| it.ends_with(LOST)) {
             let warning = say!(
                 language,
-                "{experiment} at {target}, {note}.",
+                "{experiment} on {target}, {note}.",
                 "{target} 的 {experiment} 中有请求被计为失败（{note}）。"
             );
             warnings.push(format::one_line(&warning, usize::MAX));
@@ -61,7 +61,7 @@ pub(super) fn disturbances(results: &Results, language: Language) -> Vec<String>
         let (share, target) = (format::value(row.max, "%"), format::one_line(&row.target, 200));
         warnings.push(say!(
             language,
-            "Other processes took {share} of the CPU time in a turn of {target}.",
+            "Other processes took {share} of the CPU time in a measurement round of {target}.",
             "在 {target} 的一轮测量中，其他进程占用了 {share} 的 CPU 时间。",
         ));
     }
@@ -103,15 +103,16 @@ pub(super) fn warnings(results: &Results, language: Language) -> Vec<String> {
     if run.profile == "quick" && has_jvm && results.measurements.iter().any(|it| it.unit == "1/s") {
         warnings.push(say!(
             language,
-            "The profile quick measures cold JVMs. Compare throughput with --profile full.",
+            "The quick profile measures JVMs that have not warmed up. Use --profile full to compare throughput.",
             "quick 方案测量的是未预热的 JVM。请用 --profile full 比较吞吐量。",
         ));
     } else if !cold.is_empty() && results.targets.len() > 1 {
         let targets = format::one_line(&language.list(&Vec::from_iter(cold)), usize::MAX);
         warnings.push(say!(
             language,
-            "Load that is marked \"not warm\" had no steady rate, and has no ratio: {targets}.",
-            "标有“not warm”的负载没有达到稳定的速率，因此没有比值：{targets}。",
+            "Figures marked \"not warm\" did not reach a steady throughput during the warm-up, so they have no ratio. \
+             This affects {targets}.",
+            "标有“not warm”的数据在预热期间没有达到稳定的吞吐量，因此不计算比值。涉及：{targets}。",
         ));
     }
     warnings.extend(cold_jvms(results, language));
@@ -120,15 +121,15 @@ pub(super) fn warnings(results: &Results, language: Language) -> Vec<String> {
     {
         warnings.push(say!(
             language,
-            "Responses were compared with {reference}, not with a live reference.",
+            "Responses were compared with recorded responses ({reference}), and not with a running Nacos server.",
             "响应是与录制结果（{reference}）比较的，而不是与运行中的 Nacos 比较。",
         ));
     }
     if results.conformance.as_ref().is_some_and(|conformance| conformance.summary != conformance.counted()) {
         warnings.push(say!(
             language,
-            "The summary in results.json disagrees with its own cases; the cases are counted here.",
-            "results.json 中的汇总与其用例不一致；此处按用例计数。",
+            "The summary in results.json does not match the cases in that file. This report counts the cases.",
+            "results.json 中的汇总与文件中的用例不一致，本报告按用例计数。",
         ));
     }
     warnings
@@ -153,7 +154,8 @@ fn cold_jvms(results: &Results, language: Language) -> Option<String> {
     let figures = language.list(&labels);
     Some(say!(
         language,
-        "These figures have no warm-up, so the JVMs of Nacos were cold: {figures}. A warm JVM can be faster.",
+        "These figures were measured without a warm-up, so the Nacos JVMs were cold: {figures}. A warm JVM can be \
+         faster.",
         "以下数据没有经过预热，测量时 Nacos 的 JVM 处于冷状态：{figures}。预热后的 JVM 可能更快。",
     ))
 }
@@ -166,12 +168,12 @@ pub(super) fn protocol(results: &Results) -> Option<String> {
     let login = match logins.len() {
         0 => "without authentication".to_owned(),
         all if all == results.targets.len() => "with authentication".to_owned(),
-        _ => format!("with authentication at {}", logins.join(", ")),
+        _ => format!("with authentication on {}", logins.join(", ")),
     };
     let others = results.targets.iter().filter(|it| it.protocol != first.protocol);
-    let others: Vec<String> = others.map(|it| format!("{} at {}", it.protocol, it.target)).collect();
+    let others: Vec<String> = others.map(|it| format!("{} on {}", it.protocol, it.target)).collect();
     let others = if others.is_empty() { String::new() } else { format!(" ({})", others.join(", ")) };
-    let speak = format::one_line(&format!("Clients speak {}{others}, {login}.", first.protocol), 400);
+    let speak = format::one_line(&format!("Clients use {}{others}, {login}.", first.protocol), 400);
     Some(speak + &durability(results).unwrap_or_default())
 }
 
@@ -189,17 +191,18 @@ fn durability(results: &Results) -> Option<String> {
 pub(super) fn machine(results: &Results) -> String {
     let load = &results.run.load;
     let generator = match (load.generator_kept_up, load.generator_lag_p99_ms) {
-        (true, None) => "No open-loop load in this run.".to_owned(),
-        (true, Some(lag)) => format!("Generator kept up (worst lag {} at p99).", format::value(lag, "ms")),
-        (false, None) => "Generator fell behind.".to_owned(),
-        (false, Some(lag)) => format!("Generator fell behind ({} late at p99).", format::value(lag, "ms")),
+        (true, None) => "This run had no fixed-rate load.".to_owned(),
+        (true, Some(lag)) => format!("The load generator kept up (worst lag {} at p99).", format::value(lag, "ms")),
+        (false, None) => "The load generator fell behind.".to_owned(),
+        (false, Some(lag)) => format!("The load generator fell behind ({} late at p99).", format::value(lag, "ms")),
     };
     let share = |it: f64| format::percent((it.clamp(0.0, 1.0) * 1000.0) as u64, 1000);
     let protocol = protocol(results).map(|it| it + " ").unwrap_or_default();
     let foreign = foreign_rows(results).map(|it| it.max).max_by(f64::total_cmp);
-    let foreign = foreign.map(|it| format!(" Other processes took at most {it:.1} % in a turn.")).unwrap_or_default();
+    let foreign = foreign.map(|it| format!(" Other processes took at most {it:.1} % of the CPU time in a measurement round.")).unwrap_or_default();
     format!(
-        "{protocol}{generator} Machine {} busy, {} stolen; load average {} before, {} after.{foreign}",
+        "{protocol}{generator} The machine was {} busy, with {} steal time. The load average was {} before the run \
+         and {} after it.{foreign}",
         share(load.cpu_busy_share),
         share(load.cpu_steal_share),
         format::number(load.load_average_before),

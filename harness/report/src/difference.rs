@@ -89,7 +89,7 @@ fn marked(text: &[char], start: usize, end: usize) -> Marked {
     let skipped = before.len().saturating_sub(BEFORE_CHARS);
     let mut front: String = before.iter().skip(skipped).collect();
     if skipped > 0 {
-        front = format!("({} characters alike) …{front}", format::count(skipped as u64));
+        front = format!("({} equal characters) …{front}", format::count(skipped as u64));
     }
     let mark: String = mark.iter().collect();
     let after: String = after.iter().collect();

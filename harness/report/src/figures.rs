@@ -120,7 +120,7 @@ impl Standing {
 impl Series {
     fn of(row: &Measurement) -> Self {
         let mut notes = row.notes.clone();
-        notes.extend(row.not_warm.then(|| "not warm, so there is no ratio".to_owned()));
+        notes.extend(row.not_warm.then(|| "not warm: the throughput did not become steady in the warm-up, so there is no ratio".to_owned()));
         let distribution = match Round::decode(&row.histogram) {
             Ok(distribution) => Some(distribution),
             Err(_) if row.samples == 0 => None,
@@ -203,7 +203,7 @@ impl Series {
         let all = Distribution {
             rounds: parts.iter().filter_map(|it| it.distribution.clone()).collect(),
             errors: parts.iter().map(|part| part.errors).sum(),
-            notes: vec![format!("all {} directions together", parts.len())],
+            notes: vec![format!("all {} directions combined", parts.len())],
         };
         let row = all.measurement(&first.target, "", &Variant::new(), "")?;
         Some(Self { rounds: Vec::new(), resolution: first.resolution, ..Self::of(&row) })
@@ -303,7 +303,7 @@ pub(super) fn interval_words(results: &Results) -> &'static str {
     match results.ratios.iter().filter(|it| it.is_range).count() {
         0 => "the 95 % bootstrap interval",
         all if all == results.ratios.len() => "the range over the rounds",
-        _ => "the range over the rounds, or from five rounds on the 95 % bootstrap interval",
+        _ => "the range over the rounds, or the 95 % bootstrap interval with five or more rounds",
     }
 }
 
@@ -407,9 +407,9 @@ const LABELS: [(&str, &str, &str); 13] = [
     ("processor", "of all nodes", "CPU usage of all nodes"),
     (PROCESSOR_TIME_OF, "servers", "server CPU time per 1,000 requests"),
     (PROCESSOR_TIME_OF, "generator", "generator CPU time per 1,000 requests"),
-    ("responsible", "writer", "written at the owner"),
+    ("responsible", "writer", "written on the owner"),
     ("state", "idle and empty", "idle and empty"),
-    ("state", "idle, without files", "idle, without the pages of files"),
+    ("state", "idle, without files", "idle, excluding file-backed pages"),
     ("state", "at the end of a round", "after load"),
 ];
 
@@ -418,7 +418,7 @@ pub(super) fn variant_words(variant: &BTreeMap<String, String>) -> String {
     let words = variant.iter().map(|(key, value)| match LABELS.iter().find(|it| it.0 == key && it.1 == value) {
         Some((.., words)) => (*words).to_owned(),
         None if key == "connections" || key == listeners::COUNT => format!("{value} {key}"),
-        None if key == listeners::CONCERNED => format!("a publish for {value}"),
+        None if key == listeners::CONCERNED => format!("listeners notified: {value}"),
         None => format!("{} {value}", key.replace(['_', '-'], " ")),
     });
     words.collect::<Vec<_>>().join(", ")

@@ -42,13 +42,13 @@ impl Growth {
             it if it < -0.2 => "falls",
             it if it.abs() < 0.05 => "constant",
             it if it < 0.2 => "nearly constant",
-            it if it < 0.4 => "grows slower than the square root",
+            it if it < 0.4 => "grows more slowly than the square root",
             it if it < 0.6 => "grows with the square root",
-            it if it < 0.9 => "grows slower than linear",
+            it if it < 0.9 => "grows less than linearly",
             it if it < 1.1 => "linear",
-            it if it < 1.8 => "grows faster than linear",
-            it if it < 2.2 => "grows with the square",
-            _ => "grows faster than the square",
+            it if it < 1.8 => "grows more than linearly",
+            it if it < 2.2 => "grows quadratically",
+            _ => "grows more than quadratically",
         }
     }
 }
@@ -58,7 +58,7 @@ impl fmt::Display for Growth {
         // Without a sign where the figure is rounded to zero.
         let rounded = |it: f64| (it * 10.0).round() / 10.0 + 0.0;
         let [exponent, low, high] = [self.exponent, self.low, self.high].map(rounded);
-        write!(f, "{} (exponent {exponent:.1}, between neighbours {low:.1} to {high:.1})", self.word())
+        write!(f, "{} (exponent {exponent:.1}; {low:.1} to {high:.1} between adjacent points)", self.word())
     }
 }
 

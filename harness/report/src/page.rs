@@ -183,7 +183,7 @@ impl Cell {
         let (word, tone) = match outcome {
             Outcome::Pass => ("pass", Tone::Good),
             Outcome::Fail => ("fail", Tone::Bad),
-            Outcome::Kept => ("on purpose", Tone::Chosen),
+            Outcome::Kept => ("intentional", Tone::Chosen),
             Outcome::Skip => ("skipped", Tone::Faint),
             Outcome::Error => ("unknown", Tone::Unsure),
         };

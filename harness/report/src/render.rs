@@ -47,7 +47,7 @@ impl Renderer {
         environment.add_global("style", STYLE);
         environment.add_global("script", SCRIPT);
         for (name, source) in TEMPLATES {
-            environment.add_template(name, source).with_context(|| format!("{name} is no template"))?;
+            environment.add_template(name, source).with_context(|| format!("{name} is not a valid template"))?;
         }
         Ok(Self(environment))
     }
@@ -75,7 +75,7 @@ impl Renderer {
     pub(crate) fn render(&self, template: &str, data: impl Serialize) -> anyhow::Result<String> {
         let text = self.0.get_template(template).and_then(|template| template.render(Serde(data)));
         // Escaping keeps control characters, and those that reorder text.
-        Ok(format::visible(&text.with_context(|| format!("{template} does not render"))?))
+        Ok(format::visible(&text.with_context(|| format!("cannot render {template}"))?))
     }
 }
 

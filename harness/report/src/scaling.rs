@@ -99,7 +99,7 @@ impl Scaling {
 
     /// [`Self::title`] with everything that a reader must know.
     pub(super) fn heading(&self) -> String {
-        format!("{} over {}; {}", self.title, self.varied, self.detail)
+        format!("{} by {}; {}", self.title, self.varied, self.detail)
     }
 }
 

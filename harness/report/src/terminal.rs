@@ -92,7 +92,7 @@ pub fn compatibility_text(results: &Results, is_verbose: bool) -> String {
     for server in compatibility::servers(conformance) {
         blocks.extend(counts::of_server(&server, conformance, conformance.level, ""));
         let holes = cases::holes(server.target, &conformance.cases);
-        blocks.extend(holes.map(|holes| Block::text(&format!("Known security holes: {holes}"))));
+        blocks.extend(holes.map(|holes| Block::text(&format!("Known vulnerabilities: {holes}"))));
         if server.is_informative {
             blocks.extend(upgrade::blocks(&server, conformance, ""));
         } else {
@@ -134,17 +134,17 @@ fn failures(results: &Results) -> Vec<String> {
     }
     for (target, ids) in ids {
         failures.push(format!(
-            "{} at {target}: {}",
+            "{} on {target}: {}",
             format::plural(ids.len() as u64, "API case", "API cases"),
             ids.join(", ")
         ));
     }
     for fault in results.faults.iter().filter(|fault| matches!(fault.outcome, Outcome::Fail | Outcome::Error)) {
-        failures.push(format!("{} at {}: {}", fault.scenario, fault.target, Cell::verdict(fault.outcome).text));
+        failures.push(format!("{} on {}: {}", fault.scenario, fault.target, Cell::verdict(fault.outcome).text));
     }
     for group in figures::groups(results) {
         let with_errors = group.series.iter().filter(|series| series.errors > 0);
-        failures.extend(with_errors.map(|series| format!("requests of \"{}\" at {}", group.name(), series.target)));
+        failures.extend(with_errors.map(|series| format!("requests of \"{}\" on {}", group.name(), series.target)));
     }
     let unmeasured = results.skipped.iter().filter(|skipped| skipped.is_failure());
     failures.extend(unmeasured.map(|skipped| format!("{}: {}", skipped.what, skipped.reason)));

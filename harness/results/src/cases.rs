@@ -46,7 +46,7 @@ named! {
         /// It differs by a listed shortcoming.
         Known = "known",
         /// It differs as the list says it should.
-        OnPurpose = "on purpose",
+        OnPurpose = "intentional",
         /// It is the same at this level.
         Same = "same",
         /// The request was not sent, or is not judged.
@@ -118,7 +118,7 @@ pub fn holes(target: &str, cases: &[CaseResult]) -> Option<String> {
     holes.sort_by_key(|name| name.split('-').next_back().and_then(|number| number.parse::<u32>().ok()));
     holes.dedup();
     Some(match holes.as_slice() {
-        [] => "none of those tried".to_owned(),
+        [] => "none of the tested vulnerabilities".to_owned(),
         holes => format!("{} (compat/spec/config-auth-console.md §8)", holes.join(", ")),
     })
 }

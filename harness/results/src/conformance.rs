@@ -180,12 +180,12 @@ named! {
     )]
     #[serde(rename_all = "lowercase")]
     pub enum Level {
-        /// What a client makes of it: success or failure, and the data
+        /// What a client observes: success or failure, and the data
         #[default]
         Meaning = "meaning",
-        /// Status and body, to the byte
+        /// Status and body, byte for byte
         Text = "text",
-        /// Everything that is sent: headers, framing and reason phrase as well
+        /// Everything that is sent, including headers, framing and reason phrase
         Wire = "wire",
     }
 }

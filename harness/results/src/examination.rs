@@ -41,7 +41,7 @@ impl Examination {
     pub fn gaps(&self) -> Vec<String> {
         match (self.examined, self.unknown.as_slice()) {
             (0, []) if self.exempt.is_empty() => vec!["there was nothing to examine".to_owned()],
-            (0, []) => vec![format!("nothing was examined, and exempt were {}", self.exemptions().join("; "))],
+            (0, []) => vec![format!("nothing was examined, because everything was exempt ({})", self.exemptions().join("; "))],
             (_, unknown) => unknown.to_vec(),
         }
     }

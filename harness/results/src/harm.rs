@@ -38,9 +38,9 @@ named! {
         /// A request that works at the reference fails, or gets no response.
         Failure = "request fails",
         /// The response has other data.
-        WrongData = "other data",
+        WrongData = "different data",
         /// The server accepts a request that the reference refuses as invalid.
-        Lenient = "request accepted",
+        Lenient = "invalid request accepted",
         /// Only a hint for the client differs, or the form of a refusal.
         Minor = "minor",
     }
@@ -125,7 +125,7 @@ fn about_error_in_body(case: &CaseResult) -> Option<Finding<'_>> {
             (harm, format!("fails with {error} in a response with status 200"))
         }
         (Some(_), None) if !is_failure(observed.status) => (harm_of_success(case, &expected.body), SUCCEEDS.to_owned()),
-        _ => (Harm::Minor, "refuses in another way than the reference".to_owned()),
+        _ => (Harm::Minor, "refuses the request differently from the reference".to_owned()),
     };
     Some(Finding { harm, what, field: case.fields.first() })
 }

@@ -102,7 +102,7 @@ const CONFIGURATIONS_DIFFER: [Symptom<'static>; 2] =
 static CAUSES: [Cause; 4] = [
     Cause {
         finding: "After a restart of all nodes, live instances stay missing.",
-        explanation: "A starting node loads the snapshot of a peer over the registrations of its own clients.",
+        explanation: "A starting node loads a peer's snapshot, which overwrites the registrations of its own clients.",
         remedy: "Fixed in Nacos 2.5.5 and 3.3.0.",
         source: "https://github.com/alibaba/nacos/issues/15857",
         affected: &[
@@ -133,9 +133,9 @@ static CAUSES: [Cause; 4] = [
         symptoms: &[Symptom::SlowRecovery],
     },
     Cause {
-        finding: "A node misses a publish that another node acknowledged just before it stopped.",
-        explanation: "The scan that repairs a lost notice every 30 s fails at rows without an author. It also overlooks \
-                      rows if the node and the database have different time zones.",
+        finding: "A node misses a configuration change that another node acknowledged just before it stopped.",
+        explanation: "A scan repairs lost notifications every 30 s, but it fails on rows without an author. It also \
+            overlooks rows if the node and the database have different time zones.",
         remedy: "Nacos 3.1.1 fixes the scan. Set serverTimezone in the JDBC URL to the time zone of the database.",
         source: "https://github.com/alibaba/nacos/pull/13861",
         affected: &[Releases { kind: "nacos", versions: [3, 1, 0]..[3, 1, 1] }],
@@ -144,8 +144,8 @@ static CAUSES: [Cause; 4] = [
     },
     Cause {
         finding: "After a node fails, the nodes serve different configurations.",
-        explanation: "A publish is acknowledged even if its Raft write has failed. This cause is likely, and was only read \
-                      in the source.",
+        explanation: "A publish is acknowledged even if its Raft write has failed. This is the likely cause according \
+            to the source code, but it has not been confirmed by a test.",
         remedy: "r-nacos 0.8.10 has the same code.",
         source: "https://github.com/nacos-group/r-nacos/blob/v0.8.8/src/raft/cluster/route.rs",
         affected: &[Releases { kind: "rnacos", versions: [0, 8, 8]..[0, 8, 11] }],

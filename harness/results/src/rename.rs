@@ -30,8 +30,8 @@ impl Results {
             places.extend(&mut conformance.informative);
         }
         for skipped in &mut self.skipped {
-            if let Some(part) = skipped.what.strip_suffix(&format!(" at {target}")) {
-                skipped.what = format!("{part} at {name}");
+            if let Some(part) = skipped.what.strip_suffix(&format!(" on {target}")) {
+                skipped.what = format!("{part} on {name}");
             }
             places.push(&mut skipped.what);
         }

@@ -69,7 +69,7 @@ impl Rows {
             // Latency counts from the due time, so the generator's delay is part of it.
             let is_large = |lag: &f64| *lag > GENERATOR_LAG_P99_MS_MAX || *lag * 2.0 > row.whole().quantile(0.99);
             if let Some(lag) = lag.filter(|it| open_loop && is_large(it)) {
-                keep_first(&mut row.notes, format!("the generator was {lag:.1} ms late at its 99th percentile"));
+                keep_first(&mut row.notes, format!("the load generator sent requests {lag:.1} ms late at p99"));
             }
             let not_warm = !key.variant.contains_key(MEASURE) && !self.is_warm(key);
             Some(Measurement { not_warm, ..row.measurement(&key.target, key.experiment, &key.variant, key.unit)? })
@@ -86,7 +86,7 @@ impl Rows {
         empty
             .map(|(key, row)| {
                 let variant: Vec<_> = key.variant.iter().map(|(name, value)| format!(", {name} {value}")).collect();
-                let what = format!("{} at {}{}", key.experiment, key.target, variant.concat());
+                let what = format!("{} on {}{}", key.experiment, key.target, variant.concat());
                 let notes = if row.notes.is_empty() { String::new() } else { format!(": {}", row.notes.join("; ")) };
                 let reason = match row.errors {
                     0 => format!("no sample was taken{notes}"),

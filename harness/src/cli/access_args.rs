@@ -24,13 +24,13 @@ pub(super) static URL_USERS: OnceLock<BTreeMap<String, UserInfo>> = OnceLock::ne
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Running clusters")]
 pub(super) struct LoginArgs {
-    /// User to log in as; the password is read from NACOS_PASSWORD or --password-file
+    /// User to log in as. The password is read from NACOS_PASSWORD or --password-file
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// File with the password on its first line
+    /// File that has the password on its first line
     #[arg(long, hide_short_help = true, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// PEM file with the certificate authorities to trust for https:// [default: the public ones]
+    /// PEM file with the CA certificates to trust for https:// URLs [default: the public CAs]
     #[arg(long, hide_short_help = true, value_name = "FILE")]
     cacert: Option<PathBuf>,
 }
@@ -41,14 +41,14 @@ pub(super) struct LoginArgs {
 pub(super) struct AccessArgs {
     #[command(flatten)]
     login: LoginArgs,
-    /// Id of the namespace to work in [default: tandem-harness at a URL, else public]
+    /// ID of the namespace to use [default: tandem-harness on a running cluster, otherwise public]
     #[arg(long, hide_short_help = true, value_name = "ID", value_parser = namespace)]
     namespace: Option<String>,
-    /// Most requests per second to a cluster, set-up and polling included; load then runs only at its fixed rate
-    /// [default: 200 if a target holds data or has clients]
+    /// Rate limit for each cluster in requests per second, including set-up and polling. With a limit, load runs only
+    /// at its fixed rate [default: 200 if a target has data or clients]
     #[arg(long, value_name = "RATE", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     max_rate: Option<u32>,
-    /// Do not spare a cluster that holds data or has clients
+    /// Turn off the default rate limit for a cluster that has data or clients
     #[arg(long, hide_short_help = true, conflicts_with = "max_rate")]
     full_speed: bool,
 }
@@ -56,13 +56,13 @@ pub(super) struct AccessArgs {
 /// The protocols on the command line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum ProtocolName {
-    /// gRPC, as official clients from 2.0 on
+    /// gRPC, which the official clients use from 2.0 on
     Grpc,
-    /// HTTP below /v1, as official 1.x clients
+    /// The HTTP API under /v1, which the official 1.x clients use
     V1,
-    /// HTTP below /v2
+    /// The HTTP API under /v2
     V2,
-    /// HTTP below /v3
+    /// The HTTP API under /v3
     V3,
 }
 
@@ -96,7 +96,8 @@ impl AccessArgs {
         let options = self.options(targets)?;
         for target in targets {
             if let Some(sign) = sign_of_use(target, &options).await? {
-                eprintln!("{sign}, so --max-rate is {GENTLE_RATE}; --full-speed lifts that");
+                eprintln!("{sign}, so --max-rate is {GENTLE_RATE} requests per second. Add --full-speed to remove this \
+                     limit.");
                 self.max_rate = Some(GENTLE_RATE);
                 break;
             }
@@ -113,7 +114,7 @@ impl LoginArgs {
     pub(super) fn options(&self, targets: &[TargetSpec]) -> Result<AccessOptions> {
         let mut urls = targets.iter().filter_map(TargetSpec::urls).flatten().peekable();
         let has_url = urls.peek().is_some();
-        ensure!(self.user.is_none() || has_url, "--user is for a running cluster, named by URL");
+        ensure!(self.user.is_none() || has_url, "--user applies only to a running cluster, and no target is a URL");
         ensure!(self.cacert.is_none() || urls.any(|it| it.starts_with("https:")), "--cacert needs an https:// URL");
         let in_urls = URL_USERS.get().cloned().unwrap_or_default();
         let has_user = self.user.is_some() || !in_urls.is_empty();
@@ -140,7 +141,7 @@ impl LoginArgs {
             (None, None) => match std::env::var(PASSWORD_VARIABLE) {
                 Ok(password) if !password.is_empty() => password,
                 _ => bail!(
-                    "the user {user:?} needs a password in the variable {PASSWORD_VARIABLE} or in --password-file"
+                    "the user {user:?} needs a password; set the variable {PASSWORD_VARIABLE} or use --password-file"
                 ),
             },
         };
@@ -154,7 +155,7 @@ fn read(file: &Path) -> Result<String> {
 }
 
 fn first_line(text: &str) -> Result<String> {
-    Ok(text.split(['\r', '\n']).find(|it| !it.trim().is_empty()).context("it is empty")?.to_owned())
+    Ok(text.split(['\r', '\n']).find(|it| !it.trim().is_empty()).context("the file is empty")?.to_owned())
 }
 
 /// Official servers allow these characters in the id of a namespace.

@@ -16,19 +16,19 @@ use clap::Subcommand;
 /// The measurements.
 #[derive(Debug, Subcommand)]
 pub(super) enum Bench {
-    /// How soon do all nodes and subscribers have a changed instance?
+    /// Measure how long an instance change takes to reach all nodes and subscribers
     Latency(latency::LatencyArgs),
-    /// How soon do listeners have a published configuration?
+    /// Measure how long a configuration change takes to reach listeners
     Config(config::ConfigArgs),
-    /// What are latency, highest rate and CPU time of each kind of request?
+    /// Measure latency, throughput and CPU time under load
     Load(load::LoadArgs),
-    /// How much CPU time does each of about 90 requests take at each server?
+    /// Measure the CPU time of about 90 kinds of request on each server
     Requests(requests::RequestsArgs),
-    /// What does it cost when thousands of applications start, see a deployment, and lose a node?
+    /// Measure the cost of thousands of applications during start-up, a deployment and a node failure
     Fleet(fleet::FleetArgs),
-    /// How many live instances does a cluster serve?
+    /// Find how many live instances a cluster can serve
     Capacity(capacity::CapacityArgs),
-    /// How do the costs grow with instances, services and nodes?
+    /// Measure how costs grow with the number of instances, services and nodes
     Scaling(scaling::ScalingArgs),
 }
 

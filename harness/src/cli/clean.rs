@@ -17,14 +17,16 @@ use crate::run::pass_if;
 /// Items that a message names.
 const NAMED_MAX: usize = 5;
 
-/// Remove what killed runs left at a running cluster.
+/// Remove the data that a killed run left on a running cluster.
 ///
-/// Removes the services and configurations of benchmarks, whose names begin with `t` and 14 digits, from the namespaces
-/// tandem-harness and public, or from --namespace. After a killed `conform` on this machine it also puts the switches back
-/// and removes the data of the cases. Do not run it beside a benchmark. Exits with 1 when something remains.
+/// The command removes the services and configurations of benchmarks, whose names begin with `t` and 14 digits. It
+/// searches the namespaces tandem-harness and public, or the namespace in --namespace. If a `tandem conform` run on
+/// this machine was killed, the command also restores the server's switches and removes the data of the cases.
+///
+/// Do not run it while a benchmark is running. Exits with 1 if some data remains.
 #[derive(Debug, Args)]
 pub(super) struct CleanArgs {
-    /// The cluster, as the killed run named it: http://host1:8848,http://host2:8848
+    /// The cluster, written as in the killed run: http://host1:8848,http://host2:8848
     #[arg(value_name = "URL")]
     target: TargetSpec,
     #[command(flatten)]
@@ -32,10 +34,10 @@ pub(super) struct CleanArgs {
 }
 
 pub(super) async fn run(args: CleanArgs) -> Result<ExitCode> {
-    let urls = args.target.urls().with_context(|| format!("{} is no running cluster; name its URL", args.target))?;
+    let urls = args.target.urls().with_context(|| format!("{} is not a running cluster; specify the cluster's URL", args.target))?;
     let options = args.access.options(std::slice::from_ref(&args.target))?;
     let nodes = remote::reach(urls, &options).await?;
-    let node = nodes.first().context("a cluster without nodes")?;
+    let node = nodes.first().context("the cluster has no nodes")?;
     let mut all = match Visit::unfinished(&nodes)? {
         Some(visit) => visit.end().await?,
         None => Swept::default(),
@@ -52,10 +54,10 @@ pub(super) async fn run(args: CleanArgs) -> Result<ExitCode> {
 
 /// What was removed, and what remains.
 pub(super) fn sentence(swept: &Swept) -> String {
-    let removed = format!("removed {} services, configurations and namespaces of the harness", swept.removed);
+    let removed = format!("removed {} services, configurations and namespaces that the harness had created", swept.removed);
     if swept.left.is_empty() {
         return removed;
     }
     let names: Vec<String> = swept.left.iter().take(NAMED_MAX).map(|it| excerpt(&it.name)).collect();
-    format!("{removed}; the server keeps {}, such as {}", swept.left.len(), names.join(", "))
+    format!("{removed}; {} remain on the server, such as {}", swept.left.len(), names.join(", "))
 }

@@ -12,18 +12,20 @@ use tandem_targets::spec::Kind;
 
 use super::measure::{MeasureArgs, Measuring, Output};
 
-/// Compare Tandem with real Nacos, or any targets with each other, and write a report.
+/// Compare Tandem with Nacos, or any targets with each other, and write a report.
 ///
-/// Exits with 1 when a target did not start, when every sample of a measurement failed, or when a server other than real Nacos fails a fault scenario or
-/// has a difference that compat/DIFFERENCES.md does not list. /grpc or /v1 after a target chooses its protocol, and /tuned
-/// switches off the delays of real Nacos.
+/// Add /grpc or /v1 to a target to choose the protocol of its clients. Add /tuned to a Nacos target to turn off its
+/// replication delay and push delay.
+///
+/// Exits with 1 if a target did not start, or if every sample of a measurement failed. It also exits with 1 if a
+/// server other than Nacos fails a fault scenario, or has a difference that compat/DIFFERENCES.md does not list.
 #[derive(Debug, Args)]
 #[command(mut_arg("targets", |targets| targets.default_values(["3xtandem", "3xnacos", "3xnacos/tuned"])))]
 pub(super) struct CompareArgs {
     /// Length and depth of the run
     #[arg(long, value_enum, default_value_t = ProfileName::Overview)]
     profile: ProfileName,
-    /// Print every figure at the end, not only the headline ones
+    /// Print every figure at the end, and not only the headline figures
     #[arg(long, short)]
     verbose: bool,
     #[command(flatten)]
@@ -32,9 +34,9 @@ pub(super) struct CompareArgs {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum ProfileName {
-    /// Minutes: latency, convergence, one fault, memory and compatibility
+    /// Takes minutes. Covers latency, convergence, one fault, memory and API compatibility
     Overview,
-    /// About an hour: three starts of each target, also with warmed-up load, and four fault scenarios
+    /// Takes about an hour. Starts each target three times, and also has load after a warm-up and four fault scenarios
     Full,
 }
 

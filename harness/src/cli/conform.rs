@@ -22,15 +22,17 @@ use tandem_targets::{LaunchOptions, TargetSpec, remote};
 
 use crate::run::{Beginning, Run};
 
-/// Compare the responses of a server to every recorded request with those of real Nacos.
+/// Test API compatibility: send every recorded request to a server, and compare its responses with the responses of
+/// Nacos.
 ///
-/// With a file of cases, only those are sent, and they stay at a running server.
+/// If you specify a file of cases, only these cases are sent, and their data stays on a running server.
 ///
-/// Exits with 1 when a client would notice a difference that is not listed, and with 2 without a verdict. Real Nacos of
-/// another version than `--as` shows what an upgrade breaks, and does not affect the exit code.
+/// Otherwise, the harness removes the data of the cases from a running server afterwards, and restores its switches.
+/// If the server has data or clients, the harness limits the request rate, and sends only cases that touch nothing but
+/// their own services and configurations.
 ///
-/// A running server gets its switches back, and the data of the cases is removed. If it holds data or has clients, it gets
-/// only the cases that concern their own services and configurations, at a gentle rate.
+/// Exits with 1 if a client would notice a difference that is not listed, and with 2 if there is no verdict. A Nacos
+/// target whose version differs from `--as` shows what an upgrade would break, and does not affect the exit code.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 pub(super) struct ConformArgs {
@@ -42,9 +44,9 @@ pub(super) struct ConformArgs {
 
 #[derive(Debug, Subcommand)]
 enum OtherRequests {
-    /// Run programs on the official SDKs instead
+    /// Test with programs that use the official SDKs
     Clients(clients::ClientsArgs),
-    /// Send generated requests instead, and shrink each difference to the shortest sequence
+    /// Send randomly generated requests, and reduce each difference to the shortest sequence that shows it
     Random(random::RandomArgs),
 }
 
@@ -54,7 +56,7 @@ pub struct OutputArgs {
     /// Print every case that did not pass
     #[arg(long, short)]
     pub verbose: bool,
-    /// Folder for the results [default: tandem-results/ID]
+    /// Directory for the results [default: tandem-results/ID]
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
     /// Print the verdicts as JSON on standard output
@@ -102,10 +104,11 @@ pub fn subjects(targets: &[TargetSpec]) -> Result<Vec<Kind>> {
         .iter()
         .map(|target| match target.groups.as_slice() {
             _ if target.has_logins || target.has_database || target.is_tuned || target.protocol.is_some() => {
-                bail!("the cases choose their own protocols and settings, so leave out the suffix of `{target}`")
+                bail!("leave out the suffix of `{target}`, because the cases choose their own protocols and settings")
             }
             [group] if group.count == 1 => Ok(group.kind.clone()),
-            _ => bail!("the recorded cases are for one kind of server, such as `tandem`, not `{target}`; --topology cluster starts three"),
+            _ => bail!("the recorded cases need one kind of server, such as `tandem`, and not `{target}`; use --topology \
+                 cluster to start three nodes"),
         })
         .collect()
 }

@@ -11,11 +11,11 @@ use tandem_targets::reference::{ARTIFACTS, Artifact, DEFAULT_VERSION};
 use crate::doctor;
 use crate::run::progress;
 
-/// Say what this machine has for each part of the harness
+/// Check which tools and privileges the harness has on this machine
 #[derive(Debug, Args)]
 pub(super) struct DoctorArgs {
-    /// Instead, fetch real Nacos of this version, compare every jar with its pinned hash, and print the folder with
-    /// `lib/`
+    /// Skip the checks. Download this Nacos version, verify every jar against its pinned hash, and print the directory
+    /// that contains `lib/`
     #[arg(long, value_name = "VERSION", num_args = 0..=1, default_missing_value = DEFAULT_VERSION)]
     fetch: Option<String>,
     #[command(flatten)]
@@ -32,10 +32,10 @@ pub(super) async fn run(args: DoctorArgs) -> Result<ExitCode> {
 async fn fetch(version: &str) -> Result<ExitCode> {
     let artifact = Artifact::of(version).with_context(|| {
         let known: Vec<&str> = ARTIFACTS.iter().map(|artifact| artifact.version).collect();
-        format!("Nacos {version} cannot be fetched from Maven (known: {})", known.join(", "))
+        format!("cannot download Nacos {version} from Maven; the available versions are {}", known.join(", "))
     })?;
     let guard = Arc::new(Guard::start(None)?);
     let fetched = tokio::task::spawn_blocking(move || artifact.resolve(&guard, progress::on_stderr().as_ref()));
-    println!("{}", fetched.await.context("the fetch panicked")??.display());
+    println!("{}", fetched.await.context("the download task panicked")??.display());
     Ok(ExitCode::SUCCESS)
 }

@@ -26,37 +26,40 @@ use crate::say;
 /// The word for the scenarios that every product is compared by, and their folder.
 const CORE: &str = "core";
 
-/// Break clusters the same way under load, and judge what each of them keeps.
+/// Inject the same faults into clusters under load, and check which guarantees each cluster keeps.
 ///
-/// A scenario is a file; --list shows those of this project, docs/faults.md says how to write one. Every product has the
-/// same time to recover. Exits with 1 when a target fails a check, cannot be judged or does not run; a failed check of
-/// real Nacos, which is the reference, is only reported. Exits with 2 when nothing could be run here.
+/// A scenario is a file that describes the load, the faults and the checks. --list shows the built-in scenarios, and
+/// docs/faults.md explains how to write your own. Every product gets the same time to recover.
+///
+/// Exits with 1 if a target fails a check, gets no verdict or does not run. Nacos is the reference, so a check that it
+/// fails is only reported. Exits with 2 if nothing could be run on this machine.
 #[derive(Debug, Args)]
 pub(super) struct FaultArgs {
-    /// Scenarios and targets in any order. For example kill-and-restart mine.toml 3xtandem 2xnacos+tandem. `core` stands
-    /// for the twelve faults that operators meet most
+    /// Scenarios and targets in any order, such as: kill-and-restart mine.toml 3xtandem 2xnacos+tandem. `core` selects
+    /// the twelve faults that operators meet most often
     #[arg(value_name = "SCENARIO|TARGET")]
     words: Vec<String>,
-    /// Run all scenarios of this project
+    /// Run all built-in scenarios
     #[arg(long)]
     all: bool,
-    /// Show the scenarios with their purpose and length, and run nothing
+    /// List the scenarios with their purpose and duration, without running them
     #[arg(long)]
     list: bool,
     /// Length of the random phase, for example 5m (only for scenarios that have one)
     #[arg(long, value_name = "TIME", value_parser = duration)]
     duration: Option<Duration>,
-    /// Change a key of the scenarios, such as load.rate=50 or step.1.for=2; may be repeated
+    /// Override a key of the scenarios, such as load.rate=50 or step.1.for=2. May be repeated
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<Setting>,
-    /// Add the checks and shorter limits in [strict], which find regressions of Tandem; not for comparing products
+    /// Add the checks and shorter limits in each scenario's [strict] table. They detect regressions in Tandem, and are
+    /// not meant for comparing products
     #[arg(long, hide_short_help = true)]
     strict: bool,
-    /// Put all nodes on this machine's loopback. The harness then does not pass on their packets, which slows down a large
-    /// load; faults of links, disks and clocks are skipped
+    /// Run all nodes on the loopback interface. This skips network, disk and clock faults, but avoids the harness's
+    /// packet forwarding, which slows down a large load
     #[arg(long, hide_short_help = true)]
     loopback: bool,
-    /// Over gRPC, have every second client speak HTTP v1
+    /// In a gRPC run, make every second client use HTTP v1
     #[arg(long)]
     with_http: bool,
     /// Test targets one by one instead of in parallel
@@ -78,7 +81,7 @@ impl FaultArgs {
             let named = known.iter().find(|file| file.file_stem().is_some_and(|it| it == word.as_str()));
             match (named, TargetSpec::of_user(word)) {
                 _ if self.all && (named.is_some() || word == CORE) => {
-                    bail!("--all runs every scenario of this project, so name none")
+                    bail!("--all already selects every built-in scenario; remove --all or the scenario names")
                 }
                 _ if word == CORE => files.extend(core()),
                 (Some(file), _) => files.push(file.clone()),
@@ -87,7 +90,7 @@ impl FaultArgs {
                 _ if Path::new(word).is_file() => files.push(word.into()),
                 (_, Err(error)) => match typos::nearest(word, names()) {
                     Some(name) => bail!("there is no scenario {word:?}; did you mean {name:?}?"),
-                    None => bail!("{word:?} is no scenario (--list shows them), and {error}"),
+                    None => bail!("{word:?} is neither a scenario (--list shows them) nor a target: {error}"),
                 },
             }
         }
@@ -101,7 +104,7 @@ impl FaultArgs {
         }
         if let Some(duration) = self.duration {
             let elastic = scenarios.iter().any(Scenario::is_elastic);
-            ensure!(elastic, "--duration is for scenarios with a random phase; none of these has one");
+            ensure!(elastic, "--duration applies only to scenarios with a random phase, and no selected scenario has such a phase");
             scenarios = scenarios.into_iter().map(|it| it.lasting(duration)).collect();
         }
         if targets.is_empty() {
@@ -118,7 +121,8 @@ pub(super) async fn run(mut args: FaultArgs) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     if scenarios.is_empty() {
-        bail!("name scenarios, a file of your own, or --all; --list shows what there is");
+        bail!("no scenario was specified; specify a scenario name, a scenario file or --all (--list shows the built-in \
+             scenarios)");
     }
     args.run.look_at(&targets).await?;
     if args.loopback || args.run.kubernetes.options().is_some() {
@@ -126,7 +130,7 @@ pub(super) async fn run(mut args: FaultArgs) -> Result<ExitCode> {
     }
     let foreign = targets.iter().find(|it| !it.is_of_processes());
     let missing = match foreign {
-        Some(target) => Err(format!("{target} is not made of processes of this machine, so its network is not ours")),
+        Some(target) => Err(format!("the nodes of {target} are not local processes, so the harness does not control their network")),
         None => network::check(),
     };
     match missing {
@@ -137,7 +141,7 @@ pub(super) async fn run(mut args: FaultArgs) -> Result<ExitCode> {
         }
         Err(why) if foreign.is_none() && is_required() => bail!("{why}"),
         Err(why) => {
-            eprintln!("faults of network, disk and clock are skipped: {why}");
+            eprintln!("Network, disk and clock faults are skipped: {why}");
             measured(args, scenarios, targets, Network::Loopback).await
         }
     }
@@ -218,7 +222,7 @@ fn examination(plan: &Plan, done: &[Done]) -> Examination {
         match done.iter().find(|it| it.names() == (scenario.name.as_str(), target.as_str())) {
             Some(Done::Ran(_)) => examination.examine(1),
             Some(Done::Skipped { is_unsuitable: true, reason, .. }) => examination.exempt(1, reason),
-            _ => examination.unknown.push(format!("{} has not run at {target}", scenario.name)),
+            _ => examination.unknown.push(format!("{} did not run on {target}", scenario.name)),
         }
     }
     examination
@@ -230,10 +234,10 @@ fn line(done: &Done, plan: &Plan, protocol: Protocol, words: &[String]) -> Strin
         Done::Ran(judged) if judged.is_acceptable() => judged.to_string(),
         Done::Ran(judged) => {
             let header = &judged.judgement.header;
-            format!("{judged}\n  repeat it: {}", repeat(&header.scenario, &header.target, plan, protocol, words))
+            format!("{judged}\n  To reproduce: {}", repeat(&header.scenario, &header.target, plan, protocol, words))
         }
         Done::Skipped { scenario, target, reason, .. } => {
-            format!("skipped {scenario} at {target}: {}", reason.lines().next().unwrap_or_default())
+            format!("skipped {scenario} on {target}: {}", reason.lines().next().unwrap_or_default())
         }
     }
 }

@@ -15,15 +15,15 @@ use tandem_targets::NodeKind;
 use crate::run::pass_if;
 use crate::say;
 
-/// Judge the recorded histories of a run again.
+/// Check the recorded histories of a fault run again, without starting any server.
 ///
-/// The verdicts and the exit code are those of `tandem fault`.
+/// The verdicts and the exit code follow the same rules as in `tandem fault`.
 #[derive(Debug, Args)]
 pub(super) struct JudgeArgs {
-    /// Folders of runs, folders with histories, or single histories
+    /// Run directories, directories with history files, or single history files
     #[arg(value_name = "DIR", required = true)]
     of: Vec<PathBuf>,
-    /// Print the judgements as JSON, in the format of results.json
+    /// Print the verdicts as JSON, in the format of results.json
     #[arg(long)]
     json: bool,
 }
@@ -81,7 +81,7 @@ fn histories(of: &Path) -> Result<Vec<PathBuf>> {
     files.retain(|it| it.extension().is_some_and(|it| it == "jsonl"));
     files.sort();
     if files.is_empty() {
-        bail!("there is no history (*.jsonl) in {}; runs of `tandem fault` keep some", folder.display());
+        bail!("there is no history file (*.jsonl) in {}; specify the results directory of a `tandem fault` run", folder.display());
     }
     Ok(files)
 }
@@ -93,7 +93,7 @@ fn print_run(run: &JudgedRun) {
 }
 
 fn say_check(finding: &Finding) {
-    let demanded = if finding.is_demanded { "" } else { " (not demanded)" };
+    let demanded = if finding.is_demanded { "" } else { " (not required)" };
     let examination = &finding.examination;
     say!("  {}: {}{demanded}, {} examined", finding.check.name(), word(finding.verdict), examination.examined);
     if finding.verdict == Verdict::Fail {

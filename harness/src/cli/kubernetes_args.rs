@@ -13,16 +13,16 @@ const NAME_BYTES_MAX: usize = 512;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Kubernetes")]
 pub(super) struct KubernetesArgs {
-    /// Start the targets as pods, each in a new namespace of this kubectl context
+    /// Start the targets as pods in this kubectl context, each in a new Kubernetes namespace
     #[arg(long, hide_short_help = true, value_name = "NAME", value_parser = context, conflicts_with_all = ["nacos_home", "reference"])]
     kube_context: Option<String>,
-    /// Image of tandem nodes
+    /// Image for Tandem nodes
     #[arg(long, hide_short_help = true, value_name = "IMAGE", value_parser = image, requires = "kube_context")]
     tandem_image: Option<String>,
-    /// Image of nacos nodes, without a tag: their version gives the tag
+    /// Image for Nacos nodes, without a tag. The tag is derived from the target's version
     #[arg(long, hide_short_help = true, value_name = "REPOSITORY", value_parser = repository, requires = "kube_context", default_value = NACOS_IMAGE)]
     nacos_image: String,
-    /// Image with busybox, which sends signals to the server in each pod
+    /// Image with busybox, which the harness uses to send signals to the server in each pod
     #[arg(long, hide_short_help = true, value_name = "IMAGE", value_parser = image, requires = "kube_context", default_value = BUSYBOX_IMAGE)]
     busybox_image: String,
 }
@@ -54,7 +54,7 @@ pub(super) fn check_context(kubernetes: Option<&Kubernetes>, targets: &[TargetSp
 fn context(text: &str) -> Result<String, String> {
     if text.trim().is_empty() || text.len() > NAME_BYTES_MAX || text.contains(char::is_control) {
         return Err(format!(
-            "a context is a name of 1 to {NAME_BYTES_MAX} bytes; `kubectl config get-contexts` lists them"
+            "expected a context name of 1 to {NAME_BYTES_MAX} bytes; `kubectl config get-contexts` lists the contexts"
         ));
     }
     Ok(text.to_owned())
@@ -64,14 +64,14 @@ pub(super) fn image(text: &str) -> Result<String, String> {
     match format!("docker:{text}").parse() {
         Ok(Kind::Docker(image)) if image.len() <= NAME_BYTES_MAX => Ok(image),
         _ => {
-            Err(format!("an image is a name such as registry.example.com/name:tag, of at most {NAME_BYTES_MAX} bytes"))
+            Err(format!("expected an image name such as registry.example.com/name:tag, of at most {NAME_BYTES_MAX} bytes"))
         }
     }
 }
 
 fn repository(text: &str) -> Result<String, String> {
     if text.rsplit('/').next().is_some_and(|name| name.contains([':', '@'])) {
-        return Err("leave out the tag: the version of the target gives it, as in nacos@1.4.1".to_owned());
+        return Err("leave out the tag, and specify the version in the target instead, as in nacos@1.4.1".to_owned());
     }
     image(text)
 }

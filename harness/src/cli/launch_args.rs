@@ -15,9 +15,9 @@ use tandem_targets::{LaunchOptions, Mode, ReferenceChoice, TargetSpec};
 use super::time::duration;
 
 /// The help of `--setup`.
-pub(super) const SETUP_HELP: &str = "Give each cluster a database, with some of these choices: jvm-zone=Asia/Shanghai,\
-    database-zone=+00:00,server-timezone=none,database=mariadb|mysql,schema=VERSION. These defaults, those of the \
-    official image, also hold for mixed clusters without this flag";
+pub(super) const SETUP_HELP: &str = "Give each cluster a database. The options are \
+    jvm-zone=Asia/Shanghai,database-zone=+00:00,server-timezone=none,database=mariadb|mysql,schema=VERSION. These \
+    defaults match the official image, and mixed clusters use them even without this flag";
 
 /// The heading of these flags in the help.
 pub(super) const HEADING: &str = "Servers that the harness starts";
@@ -29,28 +29,29 @@ const RNACOS_PREFIX: &str = "RNACOS_";
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = HEADING)]
 pub struct LaunchArgs {
-    /// Line for every node's application.properties; may be repeated
+    /// Line to add to every node's application.properties. May be repeated
     #[arg(long = "property", value_name = "KEY=VALUE", value_parser = parse_property, hide_short_help = true)]
     properties: Vec<(String, String)>,
-    /// Java heap of each Nacos node in MiB [default: the official 2048 in a cluster and 512 alone; 512 with less than 8 GiB of memory]
+    /// Java heap of each Nacos node in MiB [default: as in Nacos, 2048 in a cluster and 512 standalone; always 512 on
+    /// a machine with less than 8 GiB of memory]
     #[arg(long, value_name = "MIB", hide_short_help = true)]
     heap: Option<u32>,
-    /// Unpacked official distribution to start `nacos` nodes from
+    /// Directory of an unpacked Nacos distribution, from which `nacos` nodes are started
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     nacos_home: Option<PathBuf>,
-    /// Longest wait until a cluster is usable [default: 3m]
+    /// Time limit for a cluster to become ready [default: 3m]
     #[arg(long, value_name = "TIME", value_parser = duration, hide_short_help = true)]
     ready_timeout: Option<Duration>,
-    /// Where real Nacos comes from
+    /// Source of the Nacos server
     #[arg(long, value_enum, default_value_t = Reference::Auto, conflicts_with = "nacos_home", hide_short_help = true)]
     reference: Reference,
-    /// Mode of a target of one node
+    /// Mode of a target that has a single node
     #[arg(long, value_enum, default_value_t = SingleMode::Standalone, hide = true)]
     mode: SingleMode,
-    /// HTTP ports to choose from
+    /// Range of HTTP ports for the nodes
     #[arg(long, value_name = "LOW-HIGH", value_parser = parse_ports, env = "TANDEM_PORTS", hide = true)]
     ports: Option<RangeInclusive<u16>>,
-    /// Directory for the nodes' own directories, in place of TMPDIR
+    /// Directory in which the nodes' home directories are created [default: TMPDIR]
     #[arg(long, value_name = "DIR", hide = true)]
     work_dir: Option<PathBuf>,
 }
@@ -58,7 +59,7 @@ pub struct LaunchArgs {
 /// Where real Nacos comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Reference {
-    /// The official image if a Docker engine can run it, else the Maven artifacts
+    /// The official image if a Docker engine can run it, otherwise the Maven artifacts
     Auto,
     /// The official image
     Docker,
@@ -69,9 +70,9 @@ enum Reference {
 /// Mode of a target of one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum SingleMode {
-    /// Without peers
+    /// A standalone node
     Standalone,
-    /// A cluster of one
+    /// A cluster with one member
     Cluster,
 }
 
@@ -100,8 +101,8 @@ impl LaunchArgs {
             let others: Vec<String> = targets.iter().filter(|it| !reads_it(it)).map(TargetSpec::shown).collect();
             ensure!(
                 others.len() < targets.len() || adds_nacos && !is_of_rnacos,
-                "--property {key} applies to no target: a running cluster keeps its settings, and the settings of \
-                 r-nacos, and only those, begin with {RNACOS_PREFIX}"
+                "--property {key} applies to no target. The harness cannot change the settings of a running cluster. \
+                 Settings that begin with {RNACOS_PREFIX} apply only to r-nacos, and r-nacos accepts no other settings"
             );
             if !others.is_empty() {
                 eprintln!("--property {key} does not apply to {}", others.join(", "));
@@ -152,12 +153,12 @@ pub(super) fn check_auth_and_setup(targets: &[TargetSpec], auth: bool, has_setup
     if auth && !running.is_empty() {
         ensure!(
             running.len() < targets.len(),
-            "--auth is for servers that the harness starts; --user is for a running cluster"
+            "--auth is for servers that the harness starts; use --user to log in to a running cluster"
         );
         eprintln!("--auth does not apply to {}", running.join(", "));
     }
     for target in targets.iter().filter(|_| has_setup) {
-        ensure!(target.urls().is_none(), "--setup cannot give {} a database, because it runs already", target.shown());
+        ensure!(target.urls().is_none(), "--setup cannot give {} a database, because it is already running", target.shown());
         ensure!(!target.has_rnacos(), "--setup cannot give {} a database, because r-nacos uses none", target.shown());
     }
     Ok(())

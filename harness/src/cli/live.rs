@@ -67,9 +67,9 @@ pub(super) async fn watch(cluster: &Cluster, sample: bool) {
         latencies: VecDeque::new(),
         missed: 0,
         unsampled: match (sample, foreign, clients.len()) {
-            (false, ..) => Some("not sampled, as asked"),
-            (_, true, _) => Some("not sampled: the servers are somebody else's"),
-            (_, _, 0 | 1) => Some("nothing to sample: there is one node"),
+            (false, ..) => Some("is not measured (--no-sampling)"),
+            (_, true, _) => Some("is not measured, because the harness did not start these servers"),
+            (_, _, 0 | 1) => Some("is not measured, because there is only one node"),
             _ => None,
         },
     };
@@ -128,21 +128,21 @@ impl State {
     fn agreement(&self) -> String {
         let silent = self.looks.iter().filter(|it| it.status.is_none()).count();
         if silent == self.looks.len() {
-            return "no node answers".to_owned();
+            return "no node responds".to_owned();
         }
         let counts: Vec<u64> = self.looks.iter().filter_map(|it| it.instances).collect();
         let silence = match silent {
             0 => String::new(),
-            1 => "; one node does not answer".to_owned(),
-            many => format!("; {many} nodes do not answer"),
+            1 => "; one node does not respond".to_owned(),
+            many => format!("; {many} nodes do not respond"),
         };
         let (Some(least), Some(most)) = (counts.iter().min(), counts.iter().max()) else {
-            return format!("the nodes do not count their instances{silence}");
+            return format!("the nodes do not report instance counts{silence}");
         };
         if least == most {
-            format!("{least} instances on every node that answers{silence}")
+            format!("{least} instances on every responding node{silence}")
         } else {
-            format!("nodes do not agree: {least} to {most} instances{silence}")
+            format!("the nodes disagree: they have {least} to {most} instances{silence}")
         }
     }
 
@@ -152,22 +152,22 @@ impl State {
         }
         let mut sorted: Vec<Duration> = self.latencies.iter().copied().collect();
         sorted.sort_unstable();
-        let missed = if self.missed == 0 { String::new() } else { format!("; {} did not show in time", self.missed) };
+        let missed = if self.missed == 0 { String::new() } else { format!("; {} samples timed out", self.missed) };
         match (sorted.get(sorted.len() / 2), sorted.last()) {
             (Some(median), Some(worst)) => format!(
-                "a change shows on every node after {} (median of {}, worst {}){missed}",
+                "sync latency {} (median of {} samples, worst {}){missed}",
                 milliseconds(*median),
                 sorted.len(),
                 milliseconds(*worst)
             ),
-            _ => format!("sync latency not sampled yet{missed}"),
+            _ => format!("sync latency has no sample yet{missed}"),
         }
     }
 
     /// The view of a terminal, some lines.
     fn screen(&self) -> String {
         let up = self.began.elapsed().as_secs();
-        let mut lines = vec![format!("{}   {} min {:02} s   Ctrl-C ends it", self.target, up / 60, up % 60)];
+        let mut lines = vec![format!("{}   {} min {:02} s   Press Ctrl-C to stop", self.target, up / 60, up % 60)];
         let width = self.addresses.iter().map(String::len).max().unwrap_or(0);
         for (address, look) in self.addresses.iter().zip(&self.looks) {
             lines.push(format!("  {address:<width$}  {}", look.words()));
@@ -186,8 +186,8 @@ impl State {
 
 impl Look {
     fn words(&self) -> String {
-        let Some(status) = &self.status else { return "does not answer".to_owned() };
-        let members = self.members.map(|(up, all)| format!("   sees {up} of {all} up")).unwrap_or_default();
+        let Some(status) = &self.status else { return "does not respond".to_owned() };
+        let members = self.members.map(|(up, all)| format!("   sees {up} of {all} members up")).unwrap_or_default();
         let count = |number: Option<u64>, what: &str| number.map(|it| format!("   {it:>6} {what}")).unwrap_or_default();
         let (services, instances) = (count(self.services, "services"), count(self.instances, "instances"));
         format!("{status:<8}{members}{services}{instances}")

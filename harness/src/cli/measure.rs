@@ -43,25 +43,25 @@ pub(super) struct MeasureArgs {
 /// Flags of every command that writes results.
 #[derive(Debug, Args)]
 pub(super) struct RunArgs {
-    /// Protocol of the clients: grpc, v1, v2 or v3 [default: grpc where every target serves it, else v1]
+    /// Client protocol: grpc, v1, v2 or v3 [default: grpc if every target supports it, otherwise v1]
     #[arg(long, value_enum, hide_possible_values = true)]
     pub(super) protocol: Option<ProtocolName>,
-    /// Start the servers with authentication; the user is nacos, with the password nacos
+    /// Start the servers with authentication enabled. The user and the password are both nacos
     #[arg(long)]
     auth: bool,
-    /// Folder for the results [default: tandem-results/ID]
+    /// Directory for the results [default: tandem-results/ID]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Seed of every random choice
+    /// Seed for all random choices
     #[arg(long, default_value_t = 1, hide_short_help = true)]
     pub(super) seed: u64,
-    /// File with expectations; exits with 1 when one fails or was not measured
+    /// File with expectations. The run exits with 1 if an expectation fails or was not measured
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     expect: Option<PathBuf>,
     /// Print results.json on standard output
     #[arg(long, hide_short_help = true)]
     json: bool,
-    /// Folder with cases, recordings and scenarios [default: compat, or the copy in this program]
+    /// Directory with cases, recordings and scenarios [default: compat, or the copy built into this program]
     #[arg(long, value_name = "DIR", hide = true)]
     pub(super) compat: Option<PathBuf>,
     #[arg(long, value_name = "CHOICES", help = SETUP_HELP, help_heading = HEADING, hide_short_help = true)]
@@ -188,7 +188,7 @@ impl Measuring {
                 continue;
             }
             let is_old = target.node_kinds().any(Kind::is_nacos_1);
-            ensure!(asked.is_none() || !is_old, "{target} has Nacos 1.x, which serves no gRPC");
+            ensure!(asked.is_none() || !is_old, "{target} contains Nacos 1.x, which does not support gRPC; use --protocol v1");
             if asked.is_none() {
                 protocol = Protocol::V1;
             }
@@ -234,7 +234,7 @@ impl Measuring {
         let has_passed = has_passed && !results.skipped.iter().any(Skipped::is_failure);
         // In a run of scenarios alone, each failed one has already said how to repeat it.
         if !is_as_expected || !has_passed && !self.plan.profile.experiments.is_empty() {
-            eprintln!("repeat it: {}", results.run.command);
+            eprintln!("To reproduce: {}", results.run.command);
         }
         Ok(pass_if(has_passed && is_as_expected))
     }
@@ -246,7 +246,7 @@ fn sentence(judged: &Judged) -> String {
         Some(false) => "FAIL",
         None => "UNKNOWN",
     };
-    let absent = if judged.missing.is_empty() { "not in this run" } else { &judged.missing };
+    let absent = if judged.missing.is_empty() { "not measured in this run" } else { &judged.missing };
     let value = match (judged.value, judged.inconclusive) {
         (Some(_), Some(range)) => format!("inconclusive, {:.4} to {:.4}", range.low, range.high),
         (Some(value), None) => format!("{value:.4}"),
@@ -268,6 +268,6 @@ fn summary(results: &Results) -> String {
         }
     }
     lines.extend(left_out.iter().map(|(reason, what)| format!("not measured: {}: {reason}", what.join(", "))));
-    lines.push(format!("it took {:.0} s", results.run.duration_s));
+    lines.push(format!("The run took {:.0} s.", results.run.duration_s));
     lines.join("\n")
 }

@@ -54,7 +54,7 @@ one cluster; or a running cluster, http[s]://HOST:PORT[/CONTEXT][?grpc=PORT],...
 
 Exit codes: 0 pass, 1 fail, 2 unknown or could not run.";
 
-/// Drives the same load, faults and API requests at Tandem and at real Nacos, and reports how they differ.
+/// Run the same load, faults and API requests against Tandem and Nacos, and report how they differ.
 #[derive(Debug, Parser)]
 #[command(name = "tandem", after_help = EXAMPLES)]
 struct Cli {
@@ -64,28 +64,28 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Compare Tandem with real Nacos, or any targets with each other, and write a report
+    /// Compare Tandem with Nacos, or any targets with each other, and write a report
     Compare(compare::CompareArgs),
-    /// Compare what every node of a running cluster serves; it only reads
+    /// Check that all nodes of a running cluster serve the same data (read-only)
     Verify(verify::VerifyArgs),
-    /// Find out whether Tandem can replace your nodes, at a copy of your settings and database
+    /// Simulate a migration to Tandem on a local copy of your settings and database
     Rehearse(rehearse::RehearseArgs),
-    /// Measure one thing: latency, config, load, requests, fleet, capacity or scaling
+    /// Run one benchmark: latency, config, load, requests, fleet, capacity or scaling
     #[command(subcommand)]
     Bench(bench::Bench),
-    /// Compare the responses of a server with those of real Nacos
+    /// Test API compatibility by comparing a server's responses with Nacos
     Conform(conform::ConformArgs),
-    /// Break clusters the same way under load, and check what each of them guarantees
+    /// Inject faults into clusters under load, and check which guarantees they keep
     Fault(fault::FaultArgs),
-    /// Judge the recorded histories of a run again
+    /// Check the recorded histories of a fault run again
     Judge(judge::JudgeArgs),
-    /// Render a recorded run again, compare it with another one, or publish it
+    /// Render the report of a stored run, compare it with another run, or publish it
     Report(report::Args),
-    /// Start a cluster and keep it until Ctrl-C
+    /// Start a cluster and keep it running until Ctrl-C
     Up(up::Up),
-    /// Remove what a killed run left at a running cluster
+    /// Remove the data that a killed run left on a running cluster
     Clean(clean::CleanArgs),
-    /// Show what this machine has for each part of the harness
+    /// Check which tools and privileges the harness has on this machine
     Doctor(doctor::DoctorArgs),
     /// Give everything back when the harness is killed.
     #[command(name = guard::SUBCOMMAND, hide = true)]

@@ -34,34 +34,37 @@ const SEED: u64 = 1;
 const START: Duration = Duration::from_secs(90);
 const REPLACEMENT: Duration = Duration::from_secs(600);
 
-const ISOLATION: &str = "The nodes run in a network of their own, without a way out. Three members and a new database take the \
-    place of yours; LDAP is off, and no health check reaches another host.";
+const ISOLATION: &str = "The rehearsal runs in an isolated network, and cannot reach your hosts. It uses three local \
+    members and a new database. LDAP is turned off, and no health check reaches another host.";
 
-/// Find out whether Tandem can replace the nodes of your cluster of Nacos 2.x or 3.x.
+/// Simulate the migration of your Nacos 2.x or 3.x cluster to Tandem.
 ///
-/// Starts three nodes of real Nacos on this machine, from a copy of your settings and database. Tandem replaces them one by one
-/// under load, and they return. `tandem-server check` and `tandem verify` run at every step. It takes about ten minutes, and
-/// contacts no address from your files. Exits with 0 when the replacement works, with 1 when not, and with 2 without a verdict.
+/// The command starts three Nacos nodes on this machine from a copy of your settings and database. It replaces them
+/// with Tandem nodes one at a time under load, and then rolls back to Nacos. `tandem-server check` and `tandem verify`
+/// run at every step. A rehearsal takes about ten minutes, and contacts no address from your files.
+///
+/// Exits with 0 if the migration works, with 1 if it fails, and with 2 if there is no verdict.
 #[derive(Debug, Args)]
 pub(super) struct RehearseArgs {
-    /// The version of your nodes: 2.2.3, 2.3.2, 3.1.0, or that of --nacos-home
+    /// Nacos version of your nodes: 2.2.3, 2.3.2, 3.1.0, or the version in --nacos-home
     #[arg(long, value_name = "VERSION")]
     nacos: String,
-    /// The folder with application.properties of one node. Variables, as of the official image, come from the environment
+    /// Directory with the application.properties of one node. Variables in the file, such as the official image uses,
+    /// are read from the environment
     #[arg(long, value_name = "DIR")]
     conf: PathBuf,
-    /// A dump of the database by mysqldump or Navicat, also with gzip [default: the empty official tables]
+    /// Database dump from mysqldump or Navicat, plain or compressed with gzip [default: the empty Nacos tables]
     #[arg(long, value_name = "FILE")]
     dump: Option<PathBuf>,
     #[arg(long, value_name = "CHOICES", help = SETUP_HELP, help_heading = HEADING, hide_short_help = true)]
     setup: Option<Setup>,
-    /// Give a verdict on a cluster with LDAP or TLS, although the copy has neither
+    /// Give a verdict even if your cluster uses LDAP or TLS, which the rehearsal does not cover
     #[arg(long)]
     without_ldap_and_tls: bool,
-    /// Change a key of the scenario there-and-back, such as load.instances=200; may be repeated
+    /// Override a key of the scenario there-and-back, such as load.instances=200. May be repeated
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<Setting>,
-    /// Folder for the results [default: tandem-results/ID]
+    /// Directory for the results [default: tandem-results/ID]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]
@@ -96,15 +99,16 @@ impl RehearseArgs {
 
 pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
     let target: TargetSpec = format!("3xnacos@{}", args.nacos).parse()?;
-    ensure!(nacos2::is_cluster(&target), "this command is for Nacos 2.x and 3.x; for 1.4, see docs/move-from-nacos.md");
+    ensure!(nacos2::is_cluster(&target), "this command supports only Nacos 2.x and 3.x; for Nacos 1.4, see docs/move-from-nacos.md");
     let (mut settings, refusal) = tokio::task::block_in_place(|| args.settings())?;
     if let Some(refusal) = refusal {
-        say!("{refusal}\n\nFAIL: no Tandem node starts with these settings.");
+        say!("{refusal}\n\nFAIL: no Tandem node can start with these settings.");
         return Ok(exit_code(Outcome::Fail));
     }
     ensure!(
         settings.decisive.is_empty() || args.without_ldap_and_tls,
-        "there is no verdict: the copy has no LDAP and no TLS, which {} turns on. --without-ldap-and-tls rehearses all else",
+        "there is no verdict, because the rehearsal does not cover LDAP or TLS, which your settings enable ({}). Add \
+         --without-ldap-and-tls to rehearse everything else",
         settings.decisive.join(", ")
     );
     let options = args.options(&mut settings)?;
@@ -112,10 +116,10 @@ pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
     let scenario = Scenario::read(&compat::folder(None)?.join(SCENARIO), &args.settings)?.strictly();
     check_versions(&target, &options).await?;
     network::check()
-        .map_err(|why| anyhow!("the nodes need a network of their own, so that they reach none of yours: {why}"))?;
+        .map_err(|why| anyhow!("the rehearsal needs an isolated network, so that its nodes cannot reach your hosts: {why}"))?;
     say!("{ISOLATION}");
     if !left_out.is_empty() {
-        say!("These settings are left out, and not judged: {}", left_out.join(", "));
+        say!("These settings are not copied and not tested: {}", left_out.join(", "));
     }
     network::inside(move |side| async move {
         // The logs may quote the operator's data.
@@ -137,7 +141,7 @@ async fn rehearse(
 ) -> Result<ExitCode> {
     let progress = options.progress.as_ref();
     let start = Step { title: format!("start a copy of your cluster as {target}"), expected: START };
-    let replacement = Step { title: "replace its nodes by Tandem, and back".to_owned(), expected: REPLACEMENT };
+    let replacement = Step { title: "replace its nodes with Tandem, and roll back".to_owned(), expected: REPLACEMENT };
     progress.plan(vec![start.clone(), replacement.clone()]);
 
     progress.step(&start.title);
@@ -160,19 +164,19 @@ async fn rehearse(
         _ => None,
     });
     let changes = [
-        ("First set at all members, and restart them one by one", first_changes),
-        ("Add to application.properties of the Tandem nodes", Vec::from_iter(findings.lines)),
+        ("Before the migration, set this on all members and restart them one at a time", first_changes),
+        ("Add this to the application.properties of the Tandem nodes", Vec::from_iter(findings.lines)),
     ];
     let (verdict, outcome) = match (judged.verdict(), failure) {
         _ if run.stop.is_cancelled() => ("No verdict: the run was interrupted.", Outcome::Error),
         (Verdict::Pass, _) if changes.iter().all(|it| it.1.is_empty()) => {
-            ("PASS: Tandem can replace the nodes, and they can return.", Outcome::Pass)
+            ("PASS: the migration to Tandem and the rollback both work.", Outcome::Pass)
         }
         (Verdict::Pass, _) => {
-            ("PASS with the following changes: Tandem can replace the nodes, and they can return.", Outcome::Pass)
+            ("PASS with the following changes: the migration to Tandem and the rollback both work.", Outcome::Pass)
         }
         (Verdict::Unknown, None) => ("No verdict.", Outcome::Error),
-        _ => ("FAIL: the replacement does not work.", Outcome::Fail),
+        _ => ("FAIL: the migration does not work.", Outcome::Fail),
     };
     say!("\n{}", failure.cloned().unwrap_or_else(|| judged.to_string()));
     findings.warnings.iter().for_each(|it| say!("tandem-server check: {it}"));

@@ -11,26 +11,26 @@ use tandem_results::{Listed, Outcome, Results};
 use crate::compat;
 use crate::run::{exit_code, pass_if};
 
-/// Render recorded runs again. With a baseline, also list what changed.
+/// Render the reports of stored runs. With a baseline, also list what changed.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct Args {
-    /// Folders of runs, each with a results.json; or such files, plain or compressed with gzip
+    /// Run directories that contain a results.json, or such files themselves, plain or compressed with gzip
     #[arg(value_name = "DIR", required = true)]
     pub(super) dirs: Vec<PathBuf>,
 
-    /// Add the runs to the site in this folder, and write all of its pages again
+    /// Add the runs to the static site in this directory, and regenerate all of its pages
     #[arg(long, value_name = "DIR", conflicts_with = "against")]
     pub(super) publish: Option<PathBuf>,
 
-    /// Also publish runs from a busy machine, or without a clean commit
+    /// Also publish runs from a busy machine, or from a checkout with uncommitted changes or an unknown commit
     #[arg(long, requires = "publish")]
     pub(super) force: bool,
 
-    /// Compare with the run in this folder; exits with 1 after a regression
+    /// Compare with the baseline run in this directory. Exits with 1 if there is a regression
     #[arg(long, value_name = "DIR")]
     pub(super) against: Option<PathBuf>,
 
-    /// Relative change of a ratio that is never a regression
+    /// Largest relative change of a ratio that never counts as a regression
     #[arg(long, value_name = "SHARE", default_value_t = 0.1, value_parser = tolerance, requires = "against")]
     pub(super) tolerance: f64,
 }
@@ -38,7 +38,7 @@ pub(super) struct Args {
 fn tolerance(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(value) if value.is_finite() && value >= 0.0 => Ok(value),
-        _ => Err("expected a share such as 0.1".to_owned()),
+        _ => Err("expected a fraction such as 0.1".to_owned()),
     }
 }
 
@@ -53,7 +53,7 @@ pub(super) fn run(args: &Args) -> anyhow::Result<ExitCode> {
         let results: Vec<Results> = runs.into_iter().map(|it| it.results).collect();
         for run in results.iter().filter(|_| !args.force) {
             if let Some(reason) = report::objections(run).first() {
-                anyhow::bail!("nothing is published, because of {}: {reason} --force publishes it", run.run.id);
+                anyhow::bail!("nothing was published, because of the run {}: {reason} Add --force to publish it anyway", run.run.id);
             }
         }
         let published = report::publish(&results, site)?;
@@ -91,7 +91,7 @@ struct Run {
 }
 
 fn read(args: &Args) -> anyhow::Result<Vec<Run>> {
-    let old = args.against.as_deref().map(report::load).transpose().context("the baseline cannot be used")?;
+    let old = args.against.as_deref().map(report::load).transpose().context("cannot use the baseline")?;
     let read = |dir: &PathBuf| {
         let mut results = report::load(dir)?;
         spell_out_reasons(&mut results)?;

@@ -18,19 +18,19 @@ use crate::run::stop;
 /// Seed of the network. It has no effect, because no link has a random rule.
 const SEED: u64 = 0;
 
-/// Start a cluster and keep it until Ctrl-C.
+/// Start a cluster and keep it running until Ctrl-C.
 #[derive(Debug, Args)]
 pub(super) struct Up {
-    /// For example 3xtandem, 3xnacos@1.4.1, 2xnacos+tandem, docker:nacos/nacos-server:1.4.1
+    /// Cluster to start, such as 3xtandem, 3xnacos@1.4.1, 2xnacos+tandem or docker:nacos/nacos-server:1.4.1
     #[arg(value_parser = TargetSpec::of_user)]
     target: TargetSpec,
-    /// Do not measure the latency of changes with a test instance every ten seconds
+    /// Do not measure sync latency. By default, a test instance is registered every ten seconds
     #[arg(long, hide = true)]
     no_sampling: bool,
-    /// Give each node its own network namespace, which only the harness can reach
+    /// Run each node in its own network namespace, which only the harness can reach
     #[arg(long)]
     pub(super) own_network: bool,
-    /// Start the servers with authentication; the user is nacos, with the password nacos
+    /// Start the servers with authentication enabled. The user and the password are both nacos
     #[arg(long)]
     auth: bool,
     #[arg(long, value_name = "CHOICES", help = SETUP_HELP, help_heading = HEADING, hide_short_help = true)]
@@ -67,13 +67,13 @@ async fn keep(args: Up, network: Network) -> anyhow::Result<ExitCode> {
     let Some(cluster) = launched.transpose()? else { return Ok(ExitCode::SUCCESS) };
     print(&cluster);
     stop.run_until_cancelled(live::watch(&cluster, !args.no_sampling)).await;
-    eprintln!("giving everything back");
+    eprintln!("Stopping the cluster and removing its data.");
     cluster.shutdown().await?;
     Ok(ExitCode::SUCCESS)
 }
 
 fn print(cluster: &Cluster) {
-    println!("{} is usable after {:.1} s", cluster.target, cluster.ready.as_secs_f64());
+    println!("{} is ready after {:.1} s", cluster.target, cluster.ready.as_secs_f64());
     for node in &cluster.nodes {
         let pid = node.pid.map_or_else(|| "-".to_owned(), |pid| pid.to_string());
         let logs = node.logs.as_ref().filter(|_| !cluster.is_on_kubernetes());
@@ -85,8 +85,8 @@ fn print(cluster: &Cluster) {
     let measure = if addresses.len() > 1 { "latency" } else { "latency --push" };
     let command = format!("tandem bench {measure} {}", addresses.join(","));
     match cluster.access().user() {
-        Some(user) => println!("measure it: NACOS_PASSWORD={user} {command} --user {user}"),
-        None => println!("measure it: {command}"),
+        Some(user) => println!("To measure it: NACOS_PASSWORD={user} {command} --user {user}"),
+        None => println!("To measure it: {command}"),
     }
-    println!("Ctrl-C ends it");
+    println!("Press Ctrl-C to stop the cluster.");
 }

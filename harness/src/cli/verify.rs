@@ -24,43 +24,48 @@ const SECOND_PASSWORD_VARIABLE: &str = "NACOS_TO_PASSWORD";
 /// Time between two comparisons of `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(5);
 
-/// Compare what every node of a running cluster serves, or what two clusters serve. It only reads.
+/// Check that all nodes of a running cluster serve the same data, or compare two clusters. The command only reads.
 ///
-/// Covers namespaces, configurations as clients get them, gray releases, services, instances, users, roles, permissions, members
-/// and leaders. Exits with 0 when all is equal, with 1 at a difference, and with 2 when something could not be read.
+/// It compares namespaces, configurations as clients receive them, gray releases, services, instances, users, roles,
+/// permissions, members and leaders.
+///
+/// Exits with 0 if everything is equal, with 1 if there is a difference, and with 2 if something could not be read.
 #[derive(Debug, Args)]
 pub(super) struct VerifyArgs {
-    /// Nodes of a cluster: host1:8848,host2:8848, or their URLs. The other members are found. A second cluster is compared with the first
+    /// Nodes of a cluster, as host1:8848,host2:8848 or as URLs. The other members are discovered automatically. If you
+    /// specify a second cluster, it is compared with the first
     #[arg(value_name = "URL,…", required = true, num_args = 1..=2, value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
-    /// Parts to leave out, separated by commas
+    /// Kinds of data to skip, separated by commas
     #[arg(long, value_name = "PARTS", value_delimiter = ',', value_parser = topic())]
     skip: Vec<Topic>,
-    /// Compare only this namespace; may be repeated [default: all]
+    /// Compare only this namespace. May be repeated [default: all]
     #[arg(long = "namespace", value_name = "ID")]
     namespaces: Vec<String>,
-    /// Most requests per second to a cluster
+    /// Rate limit for each cluster, in requests per second
     #[arg(long, value_name = "RATE", default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     max_rate: u32,
-    /// How long a difference must last to count [default: 20s]
+    /// Time for which a difference must persist before it is reported [default: 20s]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     lasting: Option<Duration>,
-    /// Print and record contents and metadata beside their hashes. They may hold secrets that are not recognised and masked
+    /// Print and store contents and metadata, and not only their hashes. They may contain secrets that the harness
+    /// does not recognise and mask
     #[arg(long)]
     show_contents: bool,
-    /// Trust that each address leads to one node only, as a port mapping does, although it is not that node's own address
+    /// Assume that each address leads to a single node, even if the node reports a different address, as it does
+    /// behind a port mapping
     #[arg(long)]
     no_balancer: bool,
-    /// Compare again and again until Ctrl-C, and print the differences that begin and end
+    /// Repeat the comparison until Ctrl-C, and print differences as they appear and disappear
     #[arg(long)]
     watch: bool,
-    /// Also send the reading requests of this access log of Nacos to each node, and compare the responses
+    /// Also replay the read requests in this Nacos access log against each node, and compare the responses
     #[arg(long, value_name = "FILE")]
     access_log: Option<PathBuf>,
-    /// Protocol by which contents are read: v1 or grpc [default: v1]
+    /// Protocol for reading configuration contents: v1 or grpc [default: v1]
     #[arg(long, value_enum, hide_possible_values = true)]
     protocol: Option<ProtocolName>,
-    /// Folder for the results [default: tandem-results/ID]
+    /// Directory for the results [default: tandem-results/ID]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]
@@ -69,17 +74,17 @@ pub(super) struct VerifyArgs {
 
 fn topic() -> impl clap::builder::TypedValueParser<Value = Topic> {
     PossibleValuesParser::new(Topic::ALL.map(Topic::name))
-        .try_map(|name| Topic::ALL.into_iter().find(|it| it.name() == name).ok_or("no such part"))
+        .try_map(|name| Topic::ALL.into_iter().find(|it| it.name() == name).ok_or("unknown kind of data"))
 }
 
 impl VerifyArgs {
     fn clusters(&self) -> Result<Vec<Vec<Node>>> {
         let mut access = self.login.options(&self.targets)?;
-        ensure!(!matches!(self.protocol, Some(ProtocolName::V2 | ProtocolName::V3)), "verify reads by v1 or grpc");
+        ensure!(!matches!(self.protocol, Some(ProtocolName::V2 | ProtocolName::V3)), "verify supports only --protocol v1 and --protocol grpc");
         (access.rate_max, access.protocol) = (Some(self.max_rate), self.protocol.map_or(access.protocol, Into::into));
         let mut clusters = Vec::new();
         for target in &self.targets {
-            let urls = target.urls().with_context(|| format!("{target} is no running cluster; name its URLs"))?;
+            let urls = target.urls().with_context(|| format!("{target} is not a running cluster; specify the URLs of its nodes"))?;
             if let Some(password) = std::env::var(SECOND_PASSWORD_VARIABLE).ok().filter(|_| !clusters.is_empty()) {
                 let all = access.credentials.iter_mut().chain(access.credentials_by_host.values_mut());
                 all.for_each(|it| it.password.clone_from(&password));
@@ -88,7 +93,7 @@ impl VerifyArgs {
         }
         let mut seen = BTreeSet::new();
         let twice = clusters.iter().flatten().map(Node::base_url).find(|url| !seen.insert(url.clone()));
-        twice.map_or(Ok(clusters), |url| Err(anyhow::anyhow!("{url} is named twice")))
+        twice.map_or(Ok(clusters), |url| Err(anyhow::anyhow!("{url} is specified twice")))
     }
 
     fn options(&self) -> Result<Options> {
@@ -152,12 +157,12 @@ pub(super) async fn run(args: VerifyArgs) -> Result<ExitCode> {
 
 fn verdict(found: &Verification) -> String {
     match (found.outcome(), found.differences.len(), found.clusters.concat().len()) {
-        (Outcome::Pass, _, 1) => "Equal: the node serves what it lists.".to_owned(),
-        (Outcome::Pass, _, nodes) => format!("Equal: {nodes} nodes serve the same."),
+        (Outcome::Pass, _, 1) => "Equal: the node serves everything that it lists.".to_owned(),
+        (Outcome::Pass, _, nodes) => format!("Equal: {nodes} nodes serve the same data."),
         (Outcome::Fail, 1, _) => "Different: 1 item.".to_owned(),
         (Outcome::Fail, count @ ..=SHOWN_MAX, _) => format!("Different: {count} items."),
-        (Outcome::Fail, count, _) => format!("Different: {count} items, of which the first {SHOWN_MAX} stand above."),
-        _ => "No verdict: no difference was found, but not all was read. --skip leaves parts out.".to_owned(),
+        (Outcome::Fail, count, _) => format!("Different: {count} items. The first {SHOWN_MAX} are shown above."),
+        _ => "No verdict: no difference was found, but some data could not be read. Use --skip to exclude that data.".to_owned(),
     }
 }
 

@@ -120,11 +120,11 @@ impl Expectations {
     pub fn load(path: &Path) -> anyhow::Result<Self> {
         let text = Text::read(path)
             .and_then(|text| Ok(text.into_toml()?))
-            .with_context(|| format!("cannot read expectations {}", path.display()))?;
-        check_keys(&text).with_context(|| format!("{} is not a file of expectations", path.display()))?;
+            .with_context(|| format!("cannot read the expectation file {}", path.display()))?;
+        check_keys(&text).with_context(|| format!("{} is not a valid expectation file", path.display()))?;
         let all: Expectations = toml::from_str(&text)
             .map_err(|error| anyhow::Error::msg(tandem_text::typos::with_hint(error)))
-            .with_context(|| format!("{} is not a file of expectations", path.display()))?;
+            .with_context(|| format!("{} is not a valid expectation file", path.display()))?;
         for one in &all.expect {
             if one.at_most.is_none() && one.at_least.is_none() {
                 bail!("{}: \"{}\" has neither at_most nor at_least", path.display(), one.what);
@@ -147,7 +147,7 @@ fn check_keys(text: &str) -> anyhow::Result<()> {
     let all = table.get("expect").and_then(toml::Value::as_array);
     for key in all.into_iter().flatten().filter_map(toml::Value::as_table).flat_map(toml::Table::keys) {
         if !KEYS.contains(&key.as_str()) {
-            bail!("{key:?} is no key of an expectation{}", typos::hint(key, KEYS));
+            bail!("{key:?} is not a valid key in an expectation{}", typos::hint(key, KEYS));
         }
     }
     Ok(())

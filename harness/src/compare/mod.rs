@@ -104,10 +104,10 @@ pub async fn run(plan: &Plan, parts: &Parts, run: &mut Run) -> Result<()> {
     }
     outcome?;
     for target in plan.targets.iter().filter(|target| target.urls().is_some() && !plan.scenarios.is_empty()) {
-        run.record.skip(&format!("fault scenarios at {target}"), "they would disturb a running cluster");
+        run.record.skip(&format!("fault scenarios on {target}"), "they would disturb a running cluster");
     }
     for target in plan.targets.iter().filter(|target| target.urls().is_some() && plan.profile.has_conformance) {
-        run.record.skip(&format!("API cases at {target}"), "tandem conform sends them to a running server");
+        run.record.skip(&format!("API cases on {target}"), "use tandem conform to send them to a running server");
     }
     if let Some(plan) = plan.of_scenarios() {
         scenarios::play(&plan, parts, run, |_| {}).await?;
@@ -238,7 +238,7 @@ impl Runner<'_> {
             return Ok(());
         }
         if self.parts.options.kubernetes.is_some() {
-            self.run.record.skip("conformance", "its cases need nodes on this machine; tandem conform starts them");
+            self.run.record.skip("conformance", "the API cases need nodes on this machine; run tandem conform instead");
             return Ok(());
         }
         self.run.progress.step(&steps::conformance(self.plan.version).title);
@@ -253,7 +253,7 @@ impl Runner<'_> {
             }
         }
         if self.plan.require_all && self.run.record.lacks_live_conformance() {
-            bail!("conformance had no live reference: {}", self.run.record.reasons());
+            bail!("the API cases ran without a live reference: {}", self.run.record.reasons());
         }
         self.run.save()
     }
@@ -304,7 +304,7 @@ impl Runner<'_> {
                     running.fixture = fixture;
                 }
                 Err(error) => {
-                    let what = format!("load-beat and load-query at {}", running.cluster.target);
+                    let what = format!("load-beat and load-query on {}", running.cluster.target);
                     self.run.record.skip(&what, &format!("{error:#}"));
                 }
             }
@@ -350,11 +350,11 @@ impl Runner<'_> {
             self.run.record.rows.add(&target, round, row);
         }
         for skipped in seen.skipped {
-            self.run.record.skip(&format!("{} at {target}", skipped.what), &skipped.reason);
+            self.run.record.skip(&format!("{} on {target}", skipped.what), &skipped.reason);
         }
         for planned in self.plan.profile.due(round, false) {
             if plan.iter().all(|due| due.name() != planned.name()) {
-                self.run.record.skip(&format!("{} at {target}", planned.name()), NOT_PLANNED);
+                self.run.record.skip(&format!("{} on {target}", planned.name()), NOT_PLANNED);
             }
         }
     }

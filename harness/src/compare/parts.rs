@@ -72,8 +72,8 @@ impl Parts {
     pub(crate) fn keeps_all(&self, cluster: &Cluster) -> Option<&'static str> {
         let has_one_time = cluster.nodes.iter().any(|it| it.kind == NodeKind::Rnacos);
         (has_one_time && self.options.keep_instances.is_some()).then_some(
-            "the server has one expiry time for all instances, which is long while latencies are measured; `tandem fault` \
-             starts it with the usual time",
+            "the server has a single expiry time for all instances, which the harness raises while it measures \
+             latencies; use `tandem fault`, which starts the server with the usual expiry time",
         )
     }
 
@@ -91,7 +91,7 @@ impl Parts {
                 Ok(swept) => format!("{} services or configurations named {tag}… remain", swept.left.len()),
                 Err(error) => format!("{error:#}"),
             };
-        record.skip(&format!("clean-up of {}", cluster.target), &format!("{failure}; tandem clean tries again"));
+        record.skip(&format!("clean-up of {}", cluster.target), &format!("{failure}; run tandem clean to try again"));
     }
 
     /// Stops a cluster, and keeps the logs of its nodes in `logs` if there is such a folder.

@@ -39,7 +39,7 @@ pub(crate) async fn play(cluster: &mut Cluster, scenario: &Scenario, context: Co
     let takes_default_password = takes_default_password(cluster.node(0)?).await?;
     let inspector = Inspector { options, takes_default_password, progress: context.progress };
     if let Err(error) = inspector.compare(&cluster.nodes, "before the first step").await {
-        bail!("the official nodes are not in order before any is replaced: {error:#}");
+        bail!("the Nacos cluster already has a problem before any node is replaced: {error:#}");
     }
     let (inspections, mut asked) = mpsc::channel(1);
     let attendants =
@@ -70,8 +70,8 @@ impl Inspector<'_> {
         let step = format!("node {new} is {}", node.kind.name());
         ensure!(
             !self.takes_default_password || takes_default_password(node).await?,
-            "it refuses the user nacos with its default password from other hosts, which the official nodes accept. Change that \
-             password, also in the applications"
+            "the new node refuses the user nacos with the default password from other hosts, although the Nacos nodes \
+             accept it. Change that password on the cluster and in your applications"
         );
         // Each kind of node changes the configuration that the other kind has changed before.
         let [official, tandem] =
@@ -90,7 +90,7 @@ impl Inspector<'_> {
         let unread = found.unread().into_iter().map(|it| format!("not read: {}: {}", it.what, it.reason));
         let wrong = Vec::from_iter(found.differences.iter().map(|it| it.one_line()).chain(unread).take(NAMED_MAX));
         ensure!(found.outcome() == Outcome::Pass, "verify: {}", wrong.join("; "));
-        self.progress.line(&format!("{step}: all nodes serve the same. {}", found.notes().join(". ")));
+        self.progress.line(&format!("{step}: all nodes serve the same data. {}", found.notes().join(". ")));
         Ok(())
     }
 }

@@ -24,7 +24,8 @@ use crate::run::{Record, Run};
 const READY_LIMIT: Duration = Duration::from_secs(150);
 
 const NO_DATABASE: &str =
-    "its nodes must share a database, which they get where every target is a cluster with Nacos 2.x or 3.x";
+    "the nodes must share a database, and the harness provides a database only if every target is a cluster that \
+     contains Nacos 2.x or 3.x";
 
 /// A target and its running cluster, if there is one.
 struct Seat {
@@ -274,13 +275,14 @@ pub(super) async fn at_running(
 
 /// The reason to refuse scenarios over a protocol, if any.
 pub(crate) fn protocol_refusal(protocol: Protocol) -> Option<&'static str> {
-    matches!(protocol, Protocol::V2 | Protocol::V3).then_some("scenarios speak gRPC or HTTP v1")
+    matches!(protocol, Protocol::V2 | Protocol::V3).then_some("fault scenarios support only --protocol grpc and --protocol v1")
 }
 
 /// The reason to refuse scenarios with these options, if any.
 pub(crate) fn access_refusal(access: &AccessOptions) -> Option<&'static str> {
     (access.namespace.is_some() || access.rate_max.is_some())
-        .then_some("scenarios take neither --namespace nor --max-rate; a cluster in use needs --full-speed")
+        .then_some("fault scenarios do not support --namespace or --max-rate; add --full-speed to run them on a cluster that \
+             is in use")
 }
 
 /// Why a scenario cannot run at a cluster, if so.
@@ -354,7 +356,7 @@ async fn usable(
             cluster.wait_for_peer_data(progress).await;
             return Ok(());
         }
-        progress.line(&format!("{} is not what it was; it is started anew", seat.target));
+        progress.line(&format!("Restarting {}, because its members have changed or it is no longer ready", seat.target));
     }
     if let Some(cluster) = seat.cluster.take() {
         parts.shut_down(cluster, None).await?;

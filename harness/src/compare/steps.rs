@@ -79,7 +79,7 @@ pub(super) fn launch(targets: &[TargetSpec]) -> String {
 }
 
 pub(super) fn scenario(scenario: &Scenario, targets: &[TargetSpec]) -> String {
-    format!("play {} at {}", scenario.name, names(targets))
+    format!("run {} on {}", scenario.name, names(targets))
 }
 
 fn names(targets: &[TargetSpec]) -> String {

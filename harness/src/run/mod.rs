@@ -113,7 +113,7 @@ impl Run {
 
     /// The last line of the output.
     pub fn place(&self) -> String {
-        format!("results and report: {}", self.folder.display())
+        format!("Results and report: {}", self.folder.display())
     }
 }
 
@@ -132,7 +132,7 @@ fn new_folder(id: &str, builder: &DirBuilder) -> Result<PathBuf> {
     let parent = Path::new(RESULTS_FOLDER);
     for number in 1..=SAME_SECOND_MAX {
         std::fs::create_dir_all(parent)
-            .with_context(|| format!("{}; --out names another folder", cannot_create(parent)))?;
+            .with_context(|| format!("{}; use --out to choose another directory", cannot_create(parent)))?;
         let folder = parent.join(if number == 1 { id.to_owned() } else { format!("{id}-{number}") });
         match builder.create(&folder) {
             Ok(()) => return Ok(folder),
@@ -140,7 +140,7 @@ fn new_folder(id: &str, builder: &DirBuilder) -> Result<PathBuf> {
             Err(error) => return Err(error).context(cannot_create(&folder)),
         }
     }
-    bail!("{SAME_SECOND_MAX} runs have begun in this second")
+    bail!("{SAME_SECOND_MAX} runs have already started in this second; try again, or use --out")
 }
 
 fn cannot_create(folder: &Path) -> String {

@@ -79,7 +79,7 @@ impl Record {
             let others = targets.iter().enumerate().filter(|(other, _)| *other != position);
             for (_, other) in others {
                 ensure!(other.shown() != *name, "two targets have the name {name:?}");
-                ensure!(other.to_string() != target.to_string(), "{target} is named twice");
+                ensure!(other.to_string() != target.to_string(), "{target} is specified twice");
             }
             self.names.push(Name { target: target.to_string(), name: name.clone() });
         }
@@ -151,7 +151,7 @@ impl Record {
                 history::write(&out.join(&file), &judged.events)?;
                 self.found.faults.push(judged.fault(&file));
             }
-            Done::Skipped { scenario, target, reason, .. } => self.skip(&format!("{scenario} at {target}"), reason),
+            Done::Skipped { scenario, target, reason, .. } => self.skip(&format!("{scenario} on {target}"), reason),
         }
         Ok(())
     }
@@ -182,7 +182,7 @@ impl Record {
 
     /// Whether something failed at `target`, so that its logs are worth keeping.
     pub fn went_wrong(&self, target: &str) -> bool {
-        let at = format!(" at {target}");
+        let at = format!(" on {target}");
         self.rows.errors_at(target) > 0
             || self.found.faults.iter().any(|it| it.target == target && it.outcome != Outcome::Pass)
             || self.found.skipped.iter().any(|it| it.what.ends_with(&at) && it.reason != tandem_results::NOT_PLANNED)

@@ -27,7 +27,7 @@ pub fn on_signal(progress: &Arc<dyn Progress>) -> Result<CancellationToken> {
         };
         stopping.cancel();
         if let Some(progress) = progress.upgrade() {
-            progress.line(&format!("{name}: giving everything back"));
+            progress.line(&format!("Interrupted by {name}. Stopping the run and cleaning up."));
         }
     });
     Ok(stop)

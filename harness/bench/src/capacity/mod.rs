@@ -145,7 +145,7 @@ async fn run(session: &Session<'_>, capacity: Capacity, per_connection: usize) -
             // The measurement may have been cut short.
             break;
         }
-        let says = step.obstacle.as_ref().map_or_else(|| format!("held; {}", step.cost), |it| it.says.clone());
+        let says = step.obstacle.as_ref().map_or_else(|| format!("passed; {}", step.cost), |it| it.says.clone());
         let over = holders.map(|it| format!(" on {it} gRPC connections")).unwrap_or_default();
         session.progress.line(&format!("{}: {size} instances{over}: {says}", session.cluster.target));
         search.tried(size, step.obstacle.is_none());
@@ -178,7 +178,7 @@ async fn run(session: &Session<'_>, capacity: Capacity, per_connection: usize) -
 /// Why the generator cannot try a size that needs so many gRPC connections, if so.
 fn beyond_limits(session: &Session<'_>, holders: Option<usize>, size: usize) -> Option<String> {
     if let Some(Err(says)) = holders.map(bulk::allow_connections) {
-        return Some(format!("{says}; a higher --per-connection needs fewer"));
+        return Some(format!("{says}; raise --per-connection to use fewer connections"));
     }
     // The other half is for registrations and reads.
     let beats = holders.unwrap_or(size) as f64 / BEAT_INTERVAL.as_secs_f64();
@@ -188,14 +188,14 @@ fn beyond_limits(session: &Session<'_>, holders: Option<usize>, size: usize) -> 
 
 /// What ended the search, in words.
 fn ending(search: Search, obstacle: Option<&(usize, Obstacle)>) -> String {
-    let at_least = if search.held.is_some() { ", so the capacity is at least this" } else { "" };
+    let at_least = if search.held.is_some() { ", so the capacity is a lower bound" } else { "" };
     match obstacle {
-        _ if search.next().is_some() => format!("ended because the time was used up{at_least}"),
+        _ if search.next().is_some() => format!("the search reached its time limit{at_least}"),
         Some((size, it)) if it.is_generator => {
-            format!("ended at {size} instances by the generator: {}{at_least}", it.says)
+            format!("the search ended at {size} instances because of the load generator: {}{at_least}", it.says)
         }
-        Some((size, it)) => format!("ended at {size} instances: {}", it.says),
-        None => format!("no number of instances failed{at_least}"),
+        Some((size, it)) => format!("the search ended at {size} instances: {}", it.says),
+        None => format!("every tested number of instances passed{at_least}"),
     }
 }
 
@@ -216,7 +216,7 @@ async fn fleet(session: &Session<'_>, capacity: Capacity, per_connection: usize)
         per_service,
         look: look(session).await?,
     };
-    let node = session.cluster.nodes.first().context("a cluster without nodes")?;
+    let node = session.cluster.nodes.first().context("the cluster has no nodes")?;
     Fleet::through(plan, node.access.clone(), per_connection)
 }
 
@@ -227,7 +227,7 @@ async fn look(session: &Session<'_>) -> Result<Look> {
         return Ok(Look::List);
     }
     let call = Call::get(session.context(), "/v1/ns/instance/statuses", &[("key", "x")])?;
-    let client = session.clients.first().context("a cluster without nodes")?;
+    let client = session.clients.first().context("the cluster has no nodes")?;
     Ok(match client.send(&call.with_any_status()).await.map(|it| it.status) {
         Ok(403 | 404 | 410) => Look::List,
         _ => Look::Statuses,
@@ -299,7 +299,8 @@ async fn step(
     if servers > 0.0 {
         let mib = memory.quantile(0.5) / f64::from(1 << 20);
         cost += &format!(
-            ", the servers {servers:.0} % of a core and {mib:.0} MiB each, the generator {generator:.0} % of a core"
+            "; the servers used {servers:.0} % of a core and {mib:.0} MiB each, and the load generator used \
+             {generator:.0} % of a core"
         );
         rows.push(row("% of a core", Round::of([servers])).with("processor", "of all nodes"));
         rows.push(row("bytes", memory).with("memory", "per node"));
@@ -345,7 +346,7 @@ fn is_lost(tally: &Tally, planned: f64) -> bool {
 /// Why the conditions are not met, if so. `timed` names the requests whose latency counts.
 fn obstacle(tally: &Tally, timed: &str) -> Option<Obstacle> {
     if let Some(wrong) = &tally.first_wrong {
-        return Some(Obstacle::new(format!("a node did not show all live instances as healthy: {wrong}")));
+        return Some(Obstacle::new(format!("a node did not list all live instances as healthy: {wrong}")));
     }
     if tally.late_share(LATENCY_LIMIT) <= LATE_SHARE_MAX {
         return None;
@@ -354,7 +355,7 @@ fn obstacle(tally: &Tally, timed: &str) -> Option<Obstacle> {
     if tally.failed as f64 > all * LATE_SHARE_MAX {
         let (failed, first) = (tally.failed, tally.first_failure.as_deref().unwrap_or_default());
         return Some(Obstacle::new(format!(
-            "{failed} requests failed beside {} answered {timed}: {first}",
+            "{failed} requests failed, and {} {timed} succeeded: {first}",
             tally.latency.len()
         )));
     }

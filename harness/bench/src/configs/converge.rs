@@ -74,7 +74,7 @@ async fn compare(nodes: &[Arc<NacosClient>], id: &str) -> Result<()> {
             let [first, other] = [first, other].map(|it| it.as_deref());
             anyhow::ensure!(
                 first == other,
-                "the nodes do not agree about the {view} of {id}: {} has {:?}, and {} has {:?}",
+                "the nodes disagree about the {view} of {id}: {} has {:?}, and {} has {:?}",
                 nodes[0].address(),
                 around_difference(first, other),
                 node.address(),
@@ -99,7 +99,7 @@ async fn shown(node: &NacosClient, id: &str) -> Result<Vec<Option<String>>> {
     for (path, view) in [("/v1/cs/configs", ("show", "all")), ("/v1/cs/history", ("search", "accurate"))] {
         let query = [view, ("dataId", id), ("group", GROUP), ("tenant", &node.api().namespace)];
         let reply = node.send(&Call::get(node.context(), path, &query)?.with_any_status()).await?;
-        anyhow::ensure!(reply.status < 500, "{} answers {} to {path}", node.address(), reply.status);
+        anyhow::ensure!(reply.status < 500, "{} responded with status {} to {path}", node.address(), reply.status);
         shown.push((reply.status == 200).then(|| String::from_utf8_lossy(&reply.body).into_owned()));
     }
     Ok(shown)

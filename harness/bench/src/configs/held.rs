@@ -81,7 +81,7 @@ async fn measure(session: &Session<'_>, ids: &[String; 2], count: usize) -> Resu
     if let Some((before, now)) = memory_before.zip(memory()) {
         rows.push(Observation::new(MEMORY.name, "bytes", Round::of([now.saturating_sub(before) as f64])));
     }
-    let writer = session.clients.first().context("a cluster without nodes")?;
+    let writer = session.clients.first().context("the cluster has no nodes")?;
     for (concerned, waiting) in [("a few", few), ("all others", others)] {
         if !waiting.listeners.is_empty() {
             let mut row = Observation::new(TOLD.name, "ms", Round::new()).with(CONCERNED, concerned);
@@ -124,8 +124,8 @@ impl<'a> Waiting<'a> {
     /// Changes the configuration, and returns the time until the last listener was told.
     async fn change(mut self, writer: &NacosClient) -> Result<Duration> {
         if let Some(ended) = self.listeners.try_join_next() {
-            ended?.context("a listener could not wait")?;
-            anyhow::bail!("a node answered a listener before the publish");
+            ended?.context("a listener could not start waiting")?;
+            anyhow::bail!("a node responded to a listener before the publish");
         }
         let begun = Instant::now();
         publish(writer, self.data_id, CHANGED).await?;
@@ -133,7 +133,7 @@ impl<'a> Waiting<'a> {
         loop {
             let untold = self.listeners.len();
             let next = timeout(LIMIT, self.listeners.join_next()).await;
-            match next.ok().with_context(|| format!("{untold} listeners were not told of a publish"))? {
+            match next.ok().with_context(|| format!("{untold} listeners were not notified of a publish"))? {
                 Some(told) => last = last.max(told?.context("a listener failed")?),
                 None => return Ok(last - begun),
             }

@@ -54,7 +54,7 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Resu
             {
                 return Err(error);
             }
-            _ if begun.elapsed() > LIMIT => bail!("the nodes do not agree about {what} after {} s", LIMIT.as_secs()),
+            _ if begun.elapsed() > LIMIT => bail!("the nodes still disagree about {what} after {} s", LIMIT.as_secs()),
             _ => sleep(Duration::from_millis(20)).await,
         }
     }

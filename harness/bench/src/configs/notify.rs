@@ -72,7 +72,7 @@ async fn measure(
     mut goes_on: impl FnMut(usize) -> bool,
 ) -> Result<Vec<Sample>> {
     let mut listeners = try_join_all(nodes.iter().cloned().map(Listener::open)).await?;
-    publish(nodes.first().context("a cluster without nodes")?, id, "0").await?;
+    publish(nodes.first().context("the cluster has no nodes")?, id, "0").await?;
     let mut samples = Vec::new();
     for (writer, client) in nodes.iter().enumerate().cycle().take(planned) {
         if !goes_on(samples.len()) {
@@ -105,7 +105,7 @@ async fn told(listener: &mut Listener, id: &str, known: &str, published: &Cell<O
             return Ok(sent.elapsed());
         }
         // An earlier change may be pushed twice.
-        ensure!(notice != Notice::Answered, "a node answered a listener before the publish");
+        ensure!(notice != Notice::Answered, "a node responded to a listener before the publish");
     }
 }
 

@@ -212,7 +212,7 @@ impl Rows {
             row.record(*seen);
         }
         if seen.contains(&None) && self.whole.errors == 0 {
-            keep_first(&mut self.whole.notes, "a node did not show an acknowledged change in time".to_owned());
+            keep_first(&mut self.whole.notes, "a node did not list an acknowledged change in time".to_owned());
         }
         self.whole.record(slowest(seen));
         self.directions.record(writer, instance, seen);

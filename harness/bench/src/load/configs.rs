@@ -45,7 +45,7 @@ pub(super) async fn run(
 fn durability<'a>(nodes: impl Iterator<Item = (NodeKind, &'a str)>) -> &'static str {
     let exception = |node| match node {
         (NodeKind::Tandem | NodeKind::Nacos, _) => None,
-        (NodeKind::Rnacos, "0.8.8") => Some("no, it never syncs its log"),
+        (NodeKind::Rnacos, "0.8.8") => Some("no, it never syncs its log to disk"),
         (NodeKind::Rnacos | NodeKind::Docker | NodeKind::Url, _) => Some("not known"),
     };
     nodes.filter_map(exception).next().unwrap_or("yes, with embedded storage and default settings")

@@ -47,11 +47,11 @@ pub enum Calls {
     Register,
     /// Heartbeats
     Beat,
-    /// Lists of a service's instances
+    /// Queries for a service's instance list
     Query,
-    /// Publishes of configurations
+    /// Configuration publishes
     Publish,
-    /// Reads of configurations
+    /// Configuration reads
     Read,
     /// Changes of persistent instances, over HTTP v1
     Persistent,
@@ -90,7 +90,7 @@ impl Experiment for Load {
         Box::pin(async move {
             let Self(calls, plan) = *self;
             let name = self.about().name;
-            let fixture = || session.fixture.context("its instances could not be placed");
+            let fixture = || session.fixture.context("the instances for this load could not be registered");
             let calls: Vec<Call> = match calls {
                 Calls::Register => return Ok(register(session, name, plan).await?.into()),
                 Calls::Publish | Calls::Read => return Ok(configs::run(session, name, plan, calls).await?.into()),
@@ -194,7 +194,7 @@ pub async fn run(
             keep_first(&mut latency.notes, format!("round {}: {error}", session.round + 1));
         }
         if done.unsent > 0 {
-            let note = format!("round {}: {} calls were never sent", session.round + 1, done.unsent);
+            let note = format!("round {}: {} requests were never sent", session.round + 1, done.unsent);
             keep_first(&mut latency.notes, note);
         }
         latency.notes.extend(session.cluster.workers().map(|count| format!("workers that sent the load: {count}")));
@@ -225,7 +225,7 @@ pub async fn run(
         }
     }
     if shortened {
-        let note = format!("round {}: shortened, because its time was used up", session.round + 1);
+        let note = format!("round {}: shortened, because the time limit was reached", session.round + 1);
         rows.iter_mut().for_each(|it| it.notes.push(note.clone()));
     }
     Ok(rows)

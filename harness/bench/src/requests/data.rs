@@ -32,7 +32,7 @@ impl Data {
     pub(super) async fn grow(&mut self, session: &Session<'_>, entries: usize) -> Result<()> {
         session
             .progress
-            .status(&format!("placing {entries} services and configurations at {}", session.cluster.target));
+            .status(&format!("creating {entries} services and configurations on {}", session.cluster.target));
         let (known, mut addresses) = (self.services.len(), self.services.iter().map(Vec::len).sum::<usize>()..);
         for number in known..entries {
             let name = format!("app{number:06}-{}", unit(number % UNITS));

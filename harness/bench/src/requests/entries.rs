@@ -45,12 +45,12 @@ impl Entries {
         let texts = values.iter().filter_map(|value| value.as_str()?.rsplit("@@").next());
         let found: HashSet<&str> = texts.filter(|text| self.among.contains(*text)).collect();
         if found.len() != self.count {
-            return Err(format!("its response has {} of the entries in place of {}", found.len(), self.count));
+            return Err(format!("the response has {} of the expected entries instead of {}", found.len(), self.count));
         }
         let total = self.among.len();
         match !self.is_page || values.iter().any(|value| **value == total) {
             true => Ok(()),
-            false => Err(format!("its response does not count {total} entries")),
+            false => Err(format!("the response does not report a total of {total} entries")),
         }
     }
 }

@@ -130,7 +130,7 @@ impl Requests {
         data::place_large(session).await?;
         let last = [config::large_reads(api)?, naming::stored(api, &data)?, config::writes(api, &data)?];
         rows.extend(self.stage(session, self.chosen(last)).await?);
-        ensure!(!rows.is_empty(), "no request that it serves is called {}", self.only.join(" or "));
+        ensure!(!rows.is_empty(), "the server supports no request whose name contains {}", self.only.join(" or "));
         Ok(rows)
     }
 
@@ -158,7 +158,7 @@ impl Requests {
                     continue;
                 }
                 Responses::NotServed if !self.is_strict => continue,
-                Responses::NotServed => "the server lacks this request".to_owned(),
+                Responses::NotServed => "the server does not support this request".to_owned(),
                 Responses::Wrong(note) => note,
             };
             let errors = u64::from(self.is_strict);
@@ -167,7 +167,7 @@ impl Requests {
         rest(session.cluster).await;
         for request in served.iter().take_while(|_| !session.stop.is_cancelled()) {
             ensure!(!session.is_over(), NotMeasured::NoTime);
-            session.progress.status(&format!("{} at {}", request.title(), session.cluster.target));
+            session.progress.status(&format!("{} on {}", request.title(), session.cluster.target));
             rows.push(self.measure(session, request).await?);
         }
         Ok(rows)
@@ -219,7 +219,7 @@ async fn examine(session: &Session<'_>, request: &Request) -> Result<Responses> 
                 return Ok(Responses::NotServed);
             }
             if !call.expect.holds(reply.status, &reply.body) {
-                return Ok(Responses::Wrong(format!("it is refused with the status {}", reply.status)));
+                return Ok(Responses::Wrong(format!("the request is refused with status {}", reply.status)));
             }
             if let Err(difference) = entries.check(&reply.body) {
                 return Ok(Responses::Wrong(difference));

@@ -108,7 +108,7 @@ fn moved<'a>(before: Option<&'a CaseResult>, after: Option<&'a CaseResult>, leve
     let lowest = causes.iter().map(|cause| cause.level).min();
     causes.retain(|cause| Some(cause.level) == lowest);
     let [then, now] = [then, now].map(|it| it.map_or_else(|| "absent".to_owned(), |it| Cell::verdict(it).text));
-    let line = format!("{} at {} ({}): {then} → {now}", case.id, case.target, case.endpoint);
+    let line = format!("{} on {} ({}): {then} → {now}", case.id, case.target, case.endpoint);
     Some(Moved { kind, case, line, causes })
 }
 
@@ -117,7 +117,7 @@ fn moved<'a>(before: Option<&'a CaseResult>, after: Option<&'a CaseResult>, leve
 fn other_cause(case: &CaseResult, level: Level) -> Option<Cause> {
     let what = match (case.differs.is_empty(), &case.difference) {
         (true, _) => case.reason.clone(),
-        (false, Some(row)) => format!("the response is not as {row} of DIFFERENCES.md says"),
+        (false, Some(row)) => format!("the response does not match row {row} of DIFFERENCES.md"),
         (false, None) => "DIFFERENCES.md does not list the difference".to_owned(),
     };
     (!what.is_empty()).then_some(Cause { level, harm: Harm::Minor, what })
@@ -149,11 +149,11 @@ fn line_of_cause(cause: &Cause, group: &[&Moved<'_>]) -> Option<String> {
     let requests = format::plural(group.len() as u64, "request", "requests");
     let mut ids: Vec<&str> = group.iter().take(EXAMPLES_MAX).map(|moved| moved.case.id.as_str()).collect();
     ids.extend((group.len() > EXAMPLES_MAX).then_some("…"));
-    let mut line = format!("{} at {}, {requests}{harm}: {}", cause.what, first.case.target, ids.join(", "));
+    let mut line = format!("{} on {}, {requests}{harm}: {}", cause.what, first.case.target, ids.join(", "));
     let finding = harm::findings(first.case).into_iter().find(|finding| finding.what == cause.what);
     if let Some(field) = finding.and_then(|finding| finding.field) {
         let [expected, observed] = [&field.expected, &field.observed].map(|it| format::beginning(it, VALUE_CHARS_MAX));
-        line.push_str(&format!("; {} ({}) has {observed} in place of {expected}", first.case.id, first.case.endpoint));
+        line.push_str(&format!("; {} ({}) has {observed} instead of {expected}", first.case.id, first.case.endpoint));
     }
     Some(line)
 }

@@ -57,7 +57,7 @@ fn draw(
         .x_label_formatter(&value_label)
         .y_label_formatter(&share_label);
     if !narrow {
-        mesh.x_desc("time, logarithmic").y_desc("share of operations done");
+        mesh.x_desc("time, logarithmic").y_desc("share of operations completed");
     }
     mesh.draw()?;
     for line in lines {

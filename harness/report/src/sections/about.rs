@@ -11,8 +11,9 @@ use crate::page::{Block, Cell, Section, Table};
 /// The longest command, in characters.
 const COMMAND_CHARS_MAX: usize = 4000;
 
-const ONE_RUN: &str = "All targets were measured in one run on one machine, by one client that shares no code with any server. \
-    Times end when a client can see the effect. Figures of different runs are never set against each other, only ratios are.";
+const ONE_RUN: &str = "All targets were measured in one run on one machine, with one client that shares no code with \
+    any server. A measured time ends when a client can see the effect. Absolute figures from different runs are never \
+    compared; only ratios are.";
 
 pub(super) fn skipped(results: &Results) -> Section {
     let lines: Vec<String> =
@@ -29,7 +30,7 @@ pub(super) fn method(results: &Results, groups: &[Group]) -> Section {
             nodes.rows.push([target_cell(results, &target.target)].into_iter().chain(texts).collect());
         }
     }
-    blocks.extend(nodes.block().map(|table| Block::folded("What exactly ran", vec![table])));
+    blocks.extend(nodes.block().map(|table| Block::folded("Versions and artifacts", vec![table])));
     Section::new("method", "Method", blocks)
 }
 
@@ -52,7 +53,7 @@ pub(crate) fn methods<'a>(groups: impl IntoIterator<Item = &'a Group>) -> Vec<Bl
 pub(super) fn repeat(results: &Results) -> Section {
     let run = &results.run;
     let facts = format!(
-        "Run {} of tandem {} at commit {}, with seed {}, on {}.",
+        "This is the run {} of tandem {} at commit {}, with seed {}, on {}.",
         run.id,
         run.version,
         run.git_commit,
@@ -63,7 +64,8 @@ pub(super) fn repeat(results: &Results) -> Section {
         Block::text(&facts),
         Block::Code(format::cut(&run.command, COMMAND_CHARS_MAX)),
         Block::note(
-            "The seed fixes what is sent and when. It does not fix the responses: the servers are real processes.",
+            "The seed determines which requests are sent and when. The responses can still vary, because the servers \
+             are real processes.",
         ),
     ];
     Section::new("repeat", "Repeat", blocks)

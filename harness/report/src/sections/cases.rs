@@ -66,7 +66,7 @@ pub(crate) fn section(conformance: &Conformance) -> Section {
     let mut blocks = vec![Block::Cases(list(&servers, rows))];
     if unlisted > 0 {
         blocks.push(Block::note(&format!(
-            "{} further cases are in the results.json of the run.",
+            "The results.json of the run contains {} more cases.",
             format::count(unlisted as u64)
         )));
     }
@@ -155,7 +155,8 @@ fn at_target(case: &CaseResult, conformance: &Conformance) -> Vec<Block> {
     blocks.extend(fields.block());
     if !case.script.is_empty() {
         blocks.extend([
-            Block::note("This script shows it at a fresh server. Its argument is the URL of that server:"),
+            Block::note("This script reproduces the difference on a newly started server. Pass the server's URL as its \
+                 argument:"),
             Block::Code(case.script.clone()),
         ]);
     }
@@ -191,18 +192,18 @@ pub(crate) fn reason(case: &CaseResult, conformance: &Conformance) -> String {
     let harm = causes.first().map_or(Harm::Minor, |worst| worst.harm).name();
     let what = Vec::from_iter(causes.into_iter().map(|cause| cause.what)).join("; ");
     let seen = match level {
-        Level::Meaning => format!("A client would notice: {what} ({harm})."),
-        Level::Text => format!("A client would notice nothing. The text differs: {what}."),
-        Level::Wire => format!("A client would notice nothing. The wire differs: {what}."),
+        Level::Meaning => format!("A client would notice this difference: {what} ({harm})."),
+        Level::Text => format!("A client would not notice this difference. Only the text of the response differs: {what}."),
+        Level::Wire => format!("A client would not notice this difference. Only details on the wire differ: {what}."),
     };
     let listed = case.difference.as_ref().and_then(|row| conformance.listed.get_key_value(row));
     match listed {
         _ if has_tag(case, UNLISTED) && case.difference.is_some() => format!("{seen} {}", case.reason),
         _ if has_tag(case, UNLISTED) => format!("{seen} DIFFERENCES.md does not list it."),
         Some(_) if level != Level::Meaning && case.script.is_empty() => seen,
-        Some((row, listed)) if listed.nacos.is_empty() => format!("{seen} {row} in DIFFERENCES.md: {}.", listed.tandem),
+        Some((row, listed)) if listed.nacos.is_empty() => format!("{seen} DIFFERENCES.md lists it as {row}: {}.", listed.tandem),
         Some((row, listed)) => {
-            format!("{seen} {row} in DIFFERENCES.md. Nacos: {}. Tandem: {}.", listed.nacos, listed.tandem)
+            format!("{seen} DIFFERENCES.md lists it as {row}. Nacos: {}. Tandem: {}.", listed.nacos, listed.tandem)
         }
         None => seen,
     }

@@ -82,7 +82,7 @@ fn figure(
     };
     let label = language.figure(label);
     let (now, before) = (own.shown_in(language, "p50", &group.unit), other.shown_in(language, "p50", &group.unit));
-    let sentence = say!(language, "{label}: {now} in place of {before}.", "{label}：由 {before} 变为 {now}。");
+    let sentence = say!(language, "{label}: from {before} to {now}.", "{label}：由 {before} 变为 {now}。");
     let samples = if own.samples == other.samples {
         format::count(own.samples)
     } else {
@@ -94,11 +94,11 @@ fn figure(
     };
     note += &match standing.map(|standing| standing.parts(group)) {
         Some((factor, range, _)) => {
-            say!(language, "; a factor of {factor} ({range}). ", "；相差 {factor} 倍（{range}）。")
+            say!(language, "; they differ by a factor of {factor} ({range}). ", "；相差 {factor} 倍（{range}）。")
         }
         None if is_inconclusive => say!(language, "; the rounds disagree. ", "；各轮结果不一致。"),
-        None if is_cold => say!(language, "; a server was not warm. ", "；有服务器未充分预热。"),
-        None => say!(language, "; no interval. ", "；没有区间。"),
+        None if is_cold => say!(language, "; a server had not finished warming up. ", "；有服务器未充分预热。"),
+        None => say!(language, "; no confidence interval. ", "；没有置信区间。"),
     };
     if change == Change::NotJudged {
         note += tendency(own, other, &group.unit, language);
@@ -107,7 +107,7 @@ fn figure(
     if failed + failed_before > 0 {
         note += &say!(
             language,
-            "Failed requests: {failed} in place of {failed_before}. ",
+            "Failed requests: from {failed_before} to {failed}. ",
             "失败的请求由 {failed_before} 个变为 {failed} 个。"
         );
     }
@@ -140,23 +140,24 @@ fn caveat(results: &Results, pair: Pair<'_>, group: &Group, language: Language) 
     let has_timers = pair.reference.nacos_release().is_some() && !reference.ends_with(TUNED);
     let tuned = format!("{reference}/{TUNED}");
     let without_timers = match group.of(&tuned).map(|series| series.shown_in(language, "p50", &group.unit)) {
-        Some(figure) => say!(language, "With short timers it takes {figure}.", "调短定时器后为 {figure}。"),
+        Some(figure) => say!(language, "Tuned Nacos, with its delays set to 0, takes {figure}.", "将内置延迟设为 0 后，Nacos 的耗时为 {figure}。"),
         None => {
-            say!(language, "The target {tuned} measures it with short ones.", "目标 {tuned} 可在调短定时器后测量。")
+            say!(language, "To measure Nacos with its delays set to 0, use the target {tuned}.", "要测量内置延迟设为 0 时的结果，请使用目标 {tuned}。")
         }
     };
     match group.name.as_str() {
         name if has_timers && [latency::SYNC.name, latency::PUSH.name].contains(&name) => say!(
             language,
-            "Nacos' time is mostly timers: it collects changes before it passes them on. {without_timers}",
-            "Nacos 的耗时主要来自定时器：它先合并变更再转发。{without_timers}",
+            "Most of the time on Nacos is a built-in delay: it batches changes before it sends them. {without_timers}",
+            "Nacos 的耗时主要来自内置延迟：它先合并变更再发送。{without_timers}",
         ),
         burst::NAME if has_timers => {
-            say!(language, "It includes Nacos' timer of 1 s.", "其中包含 Nacos 1 秒的定时器。")
+            say!(language, "The time on Nacos includes its replication delay of 1 s.", "Nacos 的耗时包含 1 秒的内置延迟。")
         }
         notify::NAME => say!(
             language,
-            "From the publish until a listener at every node is told. Nacos looks for changes every 100 ms.",
+            "This is the time from a publish until a listener on every node is notified. Nacos checks for changes \
+             every 100 ms.",
             "从发布到每个节点上的监听者收到通知。Nacos 每 100 毫秒检查一次变更。",
         ),
         memory::NAME => {
@@ -168,11 +169,11 @@ fn caveat(results: &Results, pair: Pair<'_>, group: &Group, language: Language) 
                 " Nacos had a heap of {heap} MiB; its default is {OFFICIAL_HEAP}.",
                 "Nacos 的堆为 {heap} MiB，默认值为 {OFFICIAL_HEAP}。"
             );
-            say!(language, "Without data.", "没有数据时的内存。") + if is_known { &of_heap } else { "" }
+            say!(language, "The nodes had no data.", "测量时节点上没有数据。") + if is_known { &of_heap } else { "" }
         }
         startup::NAME => {
-            say!(language, "All nodes start at once on {cores} cores.", "所有节点在 {cores} 个核上同时启动。")
+            say!(language, "All nodes start at the same time on {cores} cores.", "所有节点在 {cores} 个核上同时启动。")
         }
-        _ => say!(language, "Servers and load generator share {cores} cores.", "服务器与负载生成器共用 {cores} 个核。"),
+        _ => say!(language, "The servers and the load generator share {cores} cores.", "服务器与负载生成器共用 {cores} 个核。"),
     }
 }

@@ -14,9 +14,10 @@ use crate::page::{Block, Cell, Section, Table, Tone, filter};
 /// The most differences of each kind of harm that a page lists for a server.
 pub(crate) const CAUSES_MAX: usize = 8;
 
-pub(crate) const LEVELS: &str = "A response is the same in meaning if a client would notice no difference, in text if status and body \
-    match to the byte, and on the wire if headers and framing do too. A server that refuses everything is the same where the \
-    reference refuses, so those requests are counted apart.";
+pub(crate) const LEVELS: &str = "Responses are compared at three levels. They match in meaning if a client would \
+    notice no difference. They match in text if the status and the body are identical, and on the wire if the headers \
+    and the framing are identical too. Requests that the reference refuses are counted separately, because a server \
+    that refuses everything would match on all of them.";
 
 /// The section. `page` has the cases; it is empty for this page.
 pub(crate) fn section(conformance: &Conformance, page: &str) -> Section {
@@ -25,7 +26,7 @@ pub(crate) fn section(conformance: &Conformance, page: &str) -> Section {
     let mut blocks = vec![Block::by_level(at), Block::note(LEVELS)];
     for server in &servers {
         let holes = cases::holes(server.target, &conformance.cases);
-        blocks.extend(holes.map(|holes| Block::note(&format!("Known security holes of {}: {holes}.", server.target))));
+        blocks.extend(holes.map(|holes| Block::note(&format!("Known vulnerabilities of {}: {holes}.", server.target))));
     }
     let repeated = conformance.cases.iter().filter(|case| case.target == conformance.reference);
     let repeated = Sum::of(repeated, conformance.level);
@@ -57,18 +58,18 @@ fn whole(server: &Server<'_>, conformance: &Conformance, level: Level, page: &st
 /// A heading, the sums in sentences, and a row for each API.
 pub(crate) fn of_server(server: &Server<'_>, conformance: &Conformance, level: Level, page: &str) -> Vec<Block> {
     let reference = compatibility::reference_name(conformance);
-    let measure = if level == Level::Meaning { String::new() } else { format!(", at the level {}", level.name()) };
-    let mut blocks = vec![Block::heading(&format!("{} beside {reference}{measure}", server.target))];
+    let measure = if level == Level::Meaning { String::new() } else { format!(", at the {} level", level.name()) };
+    let mut blocks = vec![Block::heading(&format!("{} compared with {reference}{measure}", server.target))];
     let clients = server.of_clients(level);
     if clients.all > 0 && compatibility::version(conformance).is_some() {
-        blocks.push(Block::text(&format!("{} requests of official clients get the same response.", clients.words())));
+        blocks.push(Block::text(&format!("{} requests that official clients send get the same response.", clients.words())));
     }
     let sum = server.sum(level, |_| true);
     let (differing, tried) = (format::count(sum.differing()), format::plural(sum.tried(), "request", "requests"));
     let kinds = match server.is_informative {
-        true => "another version is held to nothing".to_owned(),
+        true => "differences between Nacos versions are not failures".to_owned(),
         false => format!(
-            "{} on purpose, {} known, {} unexplained",
+            "{} intentional, {} known, {} unexplained",
             sum.on_purpose,
             sum.known,
             format::count(sum.unexplained)
@@ -76,11 +77,11 @@ pub(crate) fn of_server(server: &Server<'_>, conformance: &Conformance, level: L
     };
     let link = filter(&[("level", level.name()), ("fails", server.target)]);
     blocks.push(Block::Text(
-        Cell::new(format!("Differences in {differing} of {tried}: {kinds}.")).link(format!("{page}{link}")),
+        Cell::new(format!("Responses differ in {differing} of {tried}: {kinds}.")).link(format!("{page}{link}")),
     ));
     blocks.extend(effects(&sum, &reference).map(|sentence| Block::text(&sentence)));
     if sum.skipped > 0 {
-        let sentence = format!("Not tested: {}.", format::plural(sum.skipped, "further request", "further requests"));
+        let sentence = format!("Not tested: {}.", format::plural(sum.skipped, "more request", "more requests"));
         blocks.push(Block::Text(Cell::new(sentence).link(format!("{page}{}", case_list::untested(server.target)))));
     }
     let mut by_api = table("API", server);
@@ -97,7 +98,8 @@ fn effects(sum: &Sum, reference: &str) -> Option<String> {
     let [fails, changes, refused] = Effect::ALL.map(|effect| format::count(sum.with_effect(effect)));
     (sum.differing() > 0).then(|| {
         format!(
-            "Of these, {fails} fail, {changes} succeed with another response, and {refused} are refused by {reference}."
+            "Of the differing requests, {fails} fail, {changes} succeed with a different response, and {refused} are \
+             requests that {reference} refuses."
         )
     })
 }
@@ -106,7 +108,7 @@ fn table(subject: &str, server: &Server<'_>) -> Table {
     let open = if server.is_informative { "changed" } else { "unexplained" };
     Table::new(
         &[subject],
-        &["same, where it works", "same, where it is refused", "on purpose", "known", open, "not tested"],
+        &["same (Nacos accepts)", "same (Nacos refuses)", "intentional", "known", open, "not tested"],
     )
 }
 
@@ -153,8 +155,8 @@ pub(crate) fn causes(server: &Server<'_>, level: Level, page: &str, most: usize)
     }
     let omitted = (causes.len() - table.rows.len()) as u64;
     let note = format!(
-        "The table leaves out {}. `tandem conform --verbose` prints all.",
-        format::plural(omitted, "further cause", "further causes")
+        "The table omits {}. Run `tandem conform --verbose` to print all causes.",
+        format::plural(omitted, "more cause", "more causes")
     );
     table.block().into_iter().chain((omitted > 0).then(|| Block::note(&note))).collect()
 }

@@ -71,7 +71,7 @@ pub(crate) fn translations(results: &Results, groups: &[Group]) -> Vec<Translati
     let translation = |language: Language| Translation {
         tag: language.pick("en", "zh"),
         name: language.pick("English", "中文"),
-        title: say!(language, "{candidate} in place of {reference}", "用 {candidate} 替换 {reference}"),
+        title: say!(language, "Replacing {reference} with {candidate}", "用 {candidate} 替换 {reference}"),
         warning_label: language.pick("Warning.", "警告："),
         warnings: conditions::warnings(results, language),
         blocks: blocks(&question, groups, language),
@@ -88,11 +88,11 @@ fn blocks(question: &Question<'_>, groups: &[Group], language: Language) -> Vec<
     let or_nothing = |sentences: Vec<Cell>| match (sentences.is_empty(), changes.is_empty()) {
         (false, _) => Block::List(sentences),
         (true, false) if changes.iter().any(|(change, _)| *change == Change::NotJudged) => {
-            Block::text(language.pick("Nothing that this run could judge.", "本次能够判断的各项中没有。"))
+            Block::text(language.pick("Nothing, among the figures that this run could compare.", "在本次能够比较的各项中，没有此类变化。"))
         }
-        (true, false) => Block::text(language.pick("Nothing that this run measured.", "本次测量的各项中没有。")),
+        (true, false) => Block::text(language.pick("Nothing, among the figures that this run measured.", "在本次测量的各项中，没有此类变化。")),
         (true, true) => {
-            Block::text(language.pick("This run measured no speed and no fault.", "本次运行未测量速度，也未注入故障。"))
+            Block::text(language.pick("This run did not measure performance or inject faults.", "本次运行未测量性能，也未注入故障。"))
         }
     };
     let mut blocks = vec![Block::heading(language.pick("What was measured", "测量对象"))];
@@ -112,7 +112,7 @@ fn blocks(question: &Question<'_>, groups: &[Group], language: Language) -> Vec<
     }
     let not_judged = listed(Change::NotJudged);
     if !not_judged.is_empty() {
-        blocks.push(Block::heading(language.pick("What could not be judged", "哪些无法判断")));
+        blocks.push(Block::heading(language.pick("What could not be compared", "哪些无法比较")));
         blocks.push(Block::List(not_judged));
     }
     blocks.push(Block::heading(language.pick("What stops working", "哪些将无法使用")));
@@ -120,7 +120,7 @@ fn blocks(question: &Question<'_>, groups: &[Group], language: Language) -> Vec<
     blocks.push(Block::heading(language.pick("What was not tested", "哪些没有测试")));
     let gaps = setup::missing_database(question, language).into_iter().chain(gaps::of(question, groups, language));
     blocks.push(Block::List(gaps.collect()));
-    blocks.push(Block::heading(language.pick("The next command", "下一条命令")));
+    blocks.push(Block::heading(language.pick("Next step", "下一步")));
     blocks.extend(next_command(question, language));
     blocks
 }
@@ -133,7 +133,7 @@ fn next_command(question: &Question<'_>, language: Language) -> [Block; 2] {
     let is_tandem = question.candidate.contains("Tandem");
     let (sentence, command) = match compatibility::unexplained(results).first() {
         Some(case) => (
-            language.pick("Look at the first difference that nothing explains:", "先查看第一个没有解释的差异："),
+            language.pick("Inspect the first unexplained difference:", "先查看第一个原因不明的差异："),
             format!(
                 "tandem conform {} --as {version} --case {}",
                 launchable(results, &case.target),
@@ -142,15 +142,16 @@ fn next_command(question: &Question<'_>, language: Language) -> [Block; 2] {
         ),
         None if is_tandem && !version.starts_with("1.") => (
             language.pick(
-                "Rehearse the swap at a copy of your own settings and database. Your cluster is not touched:",
-                "在你自己的配置和数据库副本上演练替换，不会影响你的集群：",
+                "Rehearse the migration on a copy of your own settings and database. The rehearsal does not touch \
+                 your cluster:",
+                "用你自己的配置和数据库的副本演练迁移。演练不会影响你的集群：",
             ),
             format!("tandem rehearse --nacos {version} --conf /home/nacos/conf --dump nacos.sql"),
         ),
         None => (
             language.pick(
-                "Write the requests of your own scripts into a file, and send them:",
-                "把你自己脚本中的请求写入文件，然后发送：",
+                "Write the requests that your own scripts send into a case file, and test them:",
+                "把你自己的脚本发出的请求写成用例文件，然后测试：",
             ),
             format!(
                 "tandem conform mine.toml {} --as {version}",

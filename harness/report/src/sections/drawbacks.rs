@@ -20,15 +20,16 @@ struct Drawback {
 const DRAWBACKS: [Drawback; 5] = [
     Drawback {
         kind: "tandem",
-        english: "With embedded storage, publishes stop while most nodes are down. Nacos on MySQL accepts them on its last node.",
+        english: "With embedded storage, configurations cannot be published while a majority of the nodes is down. \
+            Nacos on MySQL accepts publishes as long as one node is running.",
         chinese: "使用内嵌存储时，多数节点宕机期间无法发布配置。使用 MySQL 的 Nacos 只剩一个节点时仍可发布。",
         evidence: "tandem fault majority-down 3xtandem 3xnacos@2.3.2/database",
         is_measured: |results| results.faults.iter().any(|fault| fault.scenario == "majority-down"),
     },
     Drawback {
         kind: "tandem",
-        english: "A cluster that still has a Nacos node replicates at the pace of Nacos. Tandem's own protocol and storage need \
-                  all nodes replaced, and then tandem-server finish.",
+        english: "A mixed cluster replicates only as fast as Nacos. To use Tandem's own protocol and storage, you \
+            must replace all nodes and then run tandem-server finish.",
         chinese: "集群中只要还有 Nacos 节点，数据同步就保持 Nacos 的速度。要使用 Tandem 自己的协议和存储，须替换全部节点，再执行 \
                   tandem-server finish。",
         evidence: "tandem compare 2xnacos+tandem 3xnacos",
@@ -41,21 +42,21 @@ const DRAWBACKS: [Drawback; 5] = [
     },
     Drawback {
         kind: "tandem",
-        english: "Large publishes and an operator's changes take more CPU time than on r-nacos.",
+        english: "Large publishes and changes by an operator take more CPU time on Tandem than on r-nacos.",
         chinese: "发布较大的配置以及运维人员的修改操作，比 r-nacos 消耗更多的 CPU 时间。",
         evidence: "tandem bench requests",
         is_measured: |results| results.measurements.iter().any(|row| row.experiment == "requests"),
     },
     Drawback {
         kind: "tandem",
-        english: "It loads no Java plugins, and has neither OIDC nor the CMDB module.",
+        english: "Tandem cannot load Java plugins, and has neither OIDC nor the CMDB module.",
         chinese: "不能加载 Java 插件，也没有 OIDC 和 CMDB 模块。",
         evidence: "README.md, Limits",
         is_measured: |_| false,
     },
     Drawback {
         kind: "tandem",
-        english: "It is young, runs only on Linux, and has no published image.",
+        english: "Tandem is a young project, runs only on Linux, and has no published image.",
         chinese: "项目还很年轻，只能在 Linux 上运行，也没有公开发布的镜像。",
         evidence: "docs/install.md",
         is_measured: |_| false,

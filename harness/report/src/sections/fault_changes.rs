@@ -50,17 +50,17 @@ fn harms(fault: &Fault, language: Language) -> [(&'static str, Option<Harm>); 7]
             fault.recovery_ms.map(Harm::time).or(unfinished),
         ),
         (
-            language.pick("a subscriber keeps a dead instance", "订阅者保留已下线的实例"),
+            language.pick("time for which a subscriber lists a dead instance", "订阅者保留已下线实例的时间"),
             longest(FaultFigure::KEPT_DEAD),
         ),
         (
-            language.pick("a subscriber lacks a live instance", "订阅者缺少存活的实例"),
+            language.pick("time for which a subscriber misses a live instance", "订阅者缺少存活实例的时间"),
             longest(FaultFigure::LACKED_LIVE),
         ),
-        (language.pick("publishes pause", "配置发布暂停"), longest(FaultFigure::PUBLISH_PAUSE)),
-        (language.pick("requests that fail on their first node", "在首选节点失败的请求"), Some(failed)),
-        (language.pick("instances missing on a node", "节点上缺少的实例"), Some(Harm::count(missing, 1))),
-        (language.pick("acknowledged writes lost", "丢失的已确认写入"), Some(Harm::count(lost, 0))),
+        (language.pick("time without successful publishes", "配置发布中断的时间"), longest(FaultFigure::PUBLISH_PAUSE)),
+        (language.pick("requests that fail on the first node tried", "在首选节点上失败的请求数"), Some(failed)),
+        (language.pick("instances missing on a node", "节点上缺少的实例数"), Some(Harm::count(missing, 1))),
+        (language.pick("lost acknowledged writes", "丢失的已确认写入数"), Some(Harm::count(lost, 0))),
     ]
 }
 
@@ -73,7 +73,7 @@ pub(super) fn of(results: &Results, pair: Pair<'_>, language: Language) -> Vec<(
         for (change, parts) in compared(own, other, language) {
             let name = &own.scenario;
             let parts = parts.join(language.pick("; ", "；"));
-            let sentence = say!(language, "Fault {name}: {parts}.", "故障 {name}：{parts}。");
+            let sentence = say!(language, "Scenario {name} – {parts}.", "故障场景 {name}：{parts}。");
             let cell = Cell::new(sentence).note(circumstances(own, other, language)).link(faults::link(own));
             by_change.entry(change).or_default().push(cell);
         }
@@ -93,9 +93,9 @@ fn compared(own: &Fault, other: &Fault, language: Language) -> BTreeMap<Change, 
     let mut parts = BTreeMap::<Change, Vec<String>>::new();
     let mut add = |change, label: &str, own: &str, other: &str| {
         let part = if own == other {
-            say!(language, "{label}, {own} on both", "{label}均为 {own}")
+            say!(language, "{label}: {own} on both", "{label}均为 {own}")
         } else {
-            say!(language, "{label}, {own} in place of {other}", "{label}由 {other} 变为 {own}")
+            say!(language, "{label}: from {other} to {own}", "{label}由 {other} 变为 {own}")
         };
         parts.entry(change).or_default().push(part);
     };
@@ -126,10 +126,10 @@ fn circumstances(own: &Fault, other: &Fault, language: Language) -> String {
     if let [Some(own), Some(other)] = [own, other].map(|fault| Some(fault.figure(FaultFigure::CLIENTS_HIT)?.max)) {
         sentences.push(say!(
             language,
-            "The fault hit {own} connected clients, and {other} on the reference.",
-            "故障影响了 {own} 个在线客户端，参照集群为 {other} 个。"
+            "The fault affected {own} connected clients on the tested cluster, and {other} on the reference.",
+            "故障影响了被测集群的 {own} 个在线客户端，以及参照集群的 {other} 个。"
         ));
     }
-    sentences.push(say!(language, "One run each.", "各运行一次。"));
+    sentences.push(say!(language, "The scenario ran once on each cluster.", "该场景在每个集群上各运行一次。"));
     sentences.join(" ")
 }

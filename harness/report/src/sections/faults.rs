@@ -43,8 +43,8 @@ impl Felt {
         let unanswered = format::count(self.unanswered);
         let requests = format::count(self.requests);
         let mut parts = vec![
-            format!("{unanswered} of {requests} requests failed at their first node"),
-            format!("at most {} missing", format::plural(missing, "instance", "instances")),
+            format!("{unanswered} of {requests} requests failed on the first node tried"),
+            format!("up to {} missing", format::plural(missing, "instance", "instances")),
         ];
         parts.extend((lost > 0).then(|| format!("{lost} acknowledged writes lost")));
         parts.extend(self.recovery());
@@ -55,7 +55,7 @@ impl Felt {
     pub(crate) fn recovery(self) -> Option<String> {
         match (self.recovery_ms, self.unrecovered_ms) {
             (Some(ms), _) if ms > 0.0 => Some(format!("recovered after {}", format::value(ms, "ms"))),
-            (Some(_), _) => Some("recovered at once".to_owned()),
+            (Some(_), _) => Some("recovered immediately".to_owned()),
             (None, watched) => watched.map(|ms| format!("not recovered after {}", format::value(ms, "ms"))),
         }
     }
@@ -117,20 +117,20 @@ fn findings_of(results: &Results, target: &str) -> Vec<Block> {
 /// A figure of a run in a table: the title of its column, and its text if the run has measured it.
 pub(crate) type Column = (&'static str, fn(&Fault) -> Option<String>);
 
-const FAILED: Column = ("Failed at the first node", |fault| {
+const FAILED: Column = ("Failed on first try", |fault| {
     let Felt { unanswered, requests, .. } = Felt::of(fault);
     Some(format!("{} of {}", format::count(unanswered), format::count(requests)))
 });
-const MISSING: Column = ("Missing at most", |fault| Some(format::count(Felt::of(fault).missing)));
+const MISSING: Column = ("Missing instances", |fault| Some(format::count(Felt::of(fault).missing)));
 const LOST: Column = ("Lost", |fault| Some(format::count(fault.lost_acked)));
 const RESURRECTED: Column = ("Resurrected", |fault| Some(format::count(fault.resurrected)));
-pub(crate) const AGREED: Column = ("All agree after", |fault| {
+pub(crate) const AGREED: Column = ("Converged after", |fault| {
     let never = fault.unrecovered_ms.map(|ms| format!("more than {}", format::value(ms, "ms")));
     fault.recovery_ms.map(precision::polled).or(never)
 });
 pub(crate) const PAUSED: Column = ("Publishes paused", |fault| longest(fault, FaultFigure::PUBLISH_PAUSE));
-pub(crate) const KEPT: Column = ("Dead instance kept", |fault| longest(fault, FaultFigure::KEPT_DEAD));
-pub(crate) const LACKED: Column = ("Live instance lacking", |fault| longest(fault, FaultFigure::LACKED_LIVE));
+pub(crate) const KEPT: Column = ("Dead instance listed", |fault| longest(fault, FaultFigure::KEPT_DEAD));
+pub(crate) const LACKED: Column = ("Live instance missing", |fault| longest(fault, FaultFigure::LACKED_LIVE));
 const STALE: Column = ("Stale configurations", |fault| {
     fault.checks.iter().find(|check| check.check == "no-lost-config").map(|check| format::count(check.count))
 });
@@ -180,14 +180,14 @@ fn panel(fault: &Fault) -> Section {
     blocks.extend(timeline::blocks(fault));
     let mut checks = Table::new(&["Check", "Verdict", "First finding"], &["Examined", "Violations"]);
     checks.rows = fault.checks.iter().map(check_row).collect();
-    blocks.extend(checks.block().map(|table| Block::folded("Every check", vec![table])));
+    blocks.extend(checks.block().map(|table| Block::folded("All checks", vec![table])));
     let mut figures = Table::new(&["Figure", "Phase"], &["Samples", "p50", "p99", "max"]);
     figures.rows = fault.figures.iter().map(figure_row).collect();
-    blocks.extend(figures.block().map(|table| Block::folded("Every figure", vec![table])));
+    blocks.extend(figures.block().map(|table| Block::folded("All figures", vec![table])));
     if !fault.history.is_empty() {
-        blocks.push(Block::note(&format!("The history is {}, in the folder of the run.", fault.history)));
+        blocks.push(Block::note(&format!("The history is in the file {}, in the directory of the run.", fault.history)));
     }
-    Section::new(&id(fault), &format!("{} at {}", fault.scenario, fault.target), blocks)
+    Section::new(&id(fault), &format!("{} on {}", fault.scenario, fault.target), blocks)
 }
 
 /// What the scenario does, and by which rules the run was judged.
@@ -197,7 +197,7 @@ fn terms(fault: &Fault) -> Vec<String> {
         sentences.push(format!("{text}."));
     }
     if let Some(ms) = fault.deadline_ms {
-        sentences.push(format!("The nodes had {} to agree after the fault.", format::value(ms, "ms")));
+        sentences.push(format!("The nodes were allowed {} to converge after the fault.", format::value(ms, "ms")));
     }
     if !fault.exemption.is_empty() {
         sentences.push(format!("The verdict does not affect the exit code, because {}.", fault.exemption));
@@ -211,7 +211,7 @@ fn check_row(check: &FaultCheck) -> Vec<Cell> {
     let finding = check.violations.first().map(|violation| &violation.says).or(check.unknown.first());
     vec![
         Cell::new(&check.check),
-        if check.is_demanded { verdict } else { verdict.tone(Tone::Faint).note("not demanded") },
+        if check.is_demanded { verdict } else { verdict.tone(Tone::Faint).note("not required") },
         finding.map(Cell::new).unwrap_or_default(),
         check.examined.map_or_else(|| Cell::new(format::NONE), Cell::count),
         Cell::count(check.count),

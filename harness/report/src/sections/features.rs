@@ -57,11 +57,11 @@ impl Support {
 pub(crate) fn legend(language: Language) -> Block {
     Block::note(&say!(
         language,
-        "Same (green): no request differs. Differs slightly (amber): fewer than {SLIGHT_PERCENT} % differ. Differs (red): more do. \
-         Absent (red): every request that works at Nacos fails. Partly tested (grey): most requests were not tested. \
-         Not tested (grey): no request that works at Nacos was tested.",
-        "相同（绿色）：没有请求存在差异。略有差异（黄色）：存在差异的请求不到 {SLIGHT_PERCENT} %。有差异（红色）：差异更多。\
-         缺失（红色）：在 Nacos 上能成功的请求全部失败。部分测试（灰色）：大部分请求未测试。未测试（灰色）：没有测试任何在 Nacos 上能成功的请求。",
+        "Same (green): no response differs. Differs slightly (amber): fewer than {SLIGHT_PERCENT} % of the responses \
+         differ. Differs (red): at least {SLIGHT_PERCENT} % differ. Absent (red): every request that succeeds on \
+         Nacos fails. Partly tested (grey): most requests were not tested. Not tested (grey): no request that \
+         succeeds on Nacos was tested.",
+        "相同（绿色）：所有响应都相同。略有差异（黄色）：不同的响应不到 {SLIGHT_PERCENT} %。有差异（红色）：不同的响应达到或超过 {SLIGHT_PERCENT} %。缺失（红色）：在 Nacos 上能成功的请求全部失败。部分测试（灰色）：大部分请求未测试。未测试（灰色）：没有测试任何在 Nacos 上能成功的请求。",
     ))
 }
 
@@ -97,8 +97,8 @@ fn feature_cell(server: &Server<'_>, feature: Feature, page: &str, language: Lan
         let working = format::count(sum.working.all);
         note = say!(
             language,
-            "{working} of {working} working requests fail; {note}",
-            "能成功的 {working} 个请求全部失败；{note}"
+            "all {working} requests that succeed on Nacos fail; {note}",
+            "在 Nacos 上能成功的 {working} 个请求全部失败；{note}"
         );
     }
     let cell = support.cell(language).note(note);

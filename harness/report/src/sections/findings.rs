@@ -31,10 +31,10 @@ impl<'a> Observation<'a> {
         let time = |ms: f64| (ms > SLOW_RECOVERY_MS).then(|| format::value(ms, "ms"));
         let has_lost_instances = fault.checks.iter().any(|check| check.check == "no-lost-instance" && check.count > 0);
         let evidence = match fault.outcome {
-            Outcome::Pass | Outcome::Fail => format!("all nodes agree after {}", time(fault.recovery_ms?)?),
+            Outcome::Pass | Outcome::Fail => format!("the nodes converged after {}", time(fault.recovery_ms?)?),
             // Runs up to 0.3.0 ended before a slow product had recovered.
             Outcome::Error if fault.deadline_ms.is_none() && !has_lost_instances => {
-                format!("no agreement when the run ended after {}", time(fault.unrecovered_ms?)?)
+                format!("the nodes had not converged when the run ended after {}", time(fault.unrecovered_ms?)?)
             }
             _ => return None,
         };
@@ -51,7 +51,7 @@ impl<'a> Observation<'a> {
     fn finding(&self) -> String {
         match (self.cause, self.symptom) {
             (Some(cause), _) => cause.finding.to_owned(),
-            (None, Symptom::SlowRecovery) => "The nodes take long to agree after a fault.".to_owned(),
+            (None, Symptom::SlowRecovery) => "The nodes are slow to converge after a fault.".to_owned(),
             (None, Symptom::Violation(check)) => format!("The check {check} fails."),
         }
     }
@@ -74,7 +74,7 @@ pub(crate) fn blocks(observations: &[Observation<'_>]) -> Vec<Block> {
         let cause = observations.first().and_then(|observation| observation.cause);
         blocks.push(Block::Text(match cause {
             Some(Cause { explanation, remedy, source, .. }) => {
-                Cell::new(finding).note(format!("This fits a known cause. {explanation} {remedy}")).link(*source)
+                Cell::new(finding).note(format!("This matches a known cause. {explanation} {remedy}")).link(*source)
             }
             None => Cell::new(finding).note("The cause is not known."),
         }));

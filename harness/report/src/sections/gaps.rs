@@ -23,26 +23,26 @@ pub(super) fn of(question: &Question<'_>, groups: &[Group], language: Language) 
             add(
                 say!(
                     language,
-                    "Several machines: all nodes and clients ran on one.",
-                    "多台机器：所有节点和客户端都在同一台机器上。"
+                    "A cluster on several machines. All nodes and clients ran on one machine.",
+                    "跨多台机器的集群。本次所有节点和客户端都在同一台机器上。"
                 ),
                 "",
             );
         }
         if !pair.candidate.authenticated {
-            add(say!(language, "Speed and faults with authentication.", "开启鉴权时的速度和故障表现。"), "--auth");
+            add(say!(language, "Performance and fault tolerance with authentication enabled.", "开启鉴权后的性能和容错能力。"), "--auth");
         }
     }
     if groups.iter().all(|group| group.unit != "1/s") {
         add(say!(language, "Throughput.", "吞吐量。"), "tandem compare --profile full");
     }
     if groups.iter().all(|group| !group.name.starts_with("fleet")) {
-        add(say!(language, "Thousands of subscribers.", "数千个订阅者。"), "tandem bench fleet");
+        add(say!(language, "Load from thousands of subscribers.", "数千个订阅者的负载。"), "tandem bench fleet");
     }
     let scenarios: IndexSet<&str> = results.faults.iter().map(|fault| fault.scenario.as_str()).collect();
     let faults = match scenarios.len() {
-        0 => say!(language, "Faults.", "故障。"),
-        count => say!(language, "Other faults than the {count} of this run.", "本次 {count} 个场景以外的故障。"),
+        0 => say!(language, "Faults.", "故障下的表现。"),
+        count => say!(language, "Other fault scenarios (this run had {count}).", "其他故障场景（本次运行了 {count} 个）。"),
     };
     add(faults, "tandem fault --list");
     if let Some((server, conformance)) = question.server.as_ref().zip(results.conformance.as_ref()) {
@@ -50,14 +50,14 @@ pub(super) fn of(question: &Question<'_>, groups: &[Group], language: Language) 
         gaps.extend(untested_requests(server, language));
     }
     if results.clients.is_empty() {
-        let gap = say!(language, "Programs on the official SDKs.", "使用官方 SDK 的程序。");
+        let gap = say!(language, "Programs that use the official SDKs.", "使用官方 SDK 的程序。");
         gaps.push(Cell::new(gap).note("tandem conform clients"));
     }
     let undone = results.skipped.iter().filter(|skipped| skipped.reason != NOT_PLANNED).count();
     if undone > 0 {
         let gap = say!(
             language,
-            "Parts of this run that were planned and not done: {undone}.",
+            "Planned parts of this run that were skipped: {undone}.",
             "已计划但未完成的部分：{undone} 个。"
         );
         gaps.push(Cell::new(gap).link("#skipped"));
@@ -74,7 +74,7 @@ fn features_without_cases(server: &Server<'_>, conformance: &Conformance, langua
     let names: Vec<&str> =
         Feature::ALL.into_iter().filter(lacks_cases).map(|feature| language.feature(feature)).collect();
     let features = language.list(&names);
-    let gap = say!(language, "Features without a case in this run: {features}.", "本次没有用例的功能：{features}。");
+    let gap = say!(language, "Features for which this run has no case: {features}.", "本次没有用例的功能：{features}。");
     let is_before_3 = compatibility::version(conformance).is_some_and(|version| !version.starts_with('3'));
     (!names.is_empty()).then(|| Cell::new(gap).note(if is_before_3 { "tandem conform --as 3.1.0" } else { "" }))
 }
@@ -94,9 +94,9 @@ fn untested_requests(server: &Server<'_>, language: Language) -> Option<Cell> {
     let [all, count] = [server.sum(Level::Meaning, |_| true).skipped, count].map(format::count);
     let gap = say!(
         language,
-        "API requests that were not sent or not judged: {all} ({by_feature}).",
-        "未发送或未判定的 API 请求：{all} 个（{by_feature}）。",
+        "API requests that were not sent or not compared: {all} ({by_feature}).",
+        "未发送或未比较的 API 请求：{all} 个（{by_feature}）。",
     );
-    let note = say!(language, "The reason for {count} of them: {reason}.", "其中 {count} 个的原因：{reason}。");
+    let note = say!(language, "The most common reason ({count} of them): {reason}.", "最常见的原因（{count} 个）：{reason}。");
     Some(Cell::new(gap).note(note).link(cases::untested(server.target)))
 }

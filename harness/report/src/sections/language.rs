@@ -38,7 +38,7 @@ impl Language {
             Harm::Denied => "拒绝访问",
             Harm::Failure => "请求失败",
             Harm::WrongData => "数据不同",
-            Harm::Lenient => "请求被接受",
+            Harm::Lenient => "接受了无效请求",
             Harm::Minor => "影响很小",
         };
         self.pick(harm.name(), chinese)
@@ -62,14 +62,14 @@ impl Language {
         let chinese = match label {
             "Sync latency" => "节点间同步延迟",
             "Push latency" => "推送延迟",
-            "Change of a configuration" => "配置变更通知延迟",
-            "Burst of registrations" => "突发注册的收敛时间",
+            "Configuration notification latency" => "配置变更通知延迟",
+            "Burst convergence" => "突发注册的收敛时间",
             "Registrations" => "注册吞吐量",
             "Heartbeats" => "心跳吞吐量",
             "Queries" => "查询吞吐量",
-            "Persistent writes" => "持久化写入吞吐量",
-            "Publishes of configurations" => "配置发布吞吐量",
-            "Reads of configurations" => "配置读取吞吐量",
+            "Persistent write throughput" => "持久化写入吞吐量",
+            "Configuration publish throughput" => "配置发布吞吐量",
+            "Configuration read throughput" => "配置读取吞吐量",
             "Memory per node, idle" => "单节点内存（空载）",
             "Start-up time" => "启动时间",
             _ => label,

@@ -18,7 +18,7 @@ pub(super) fn blocks(question: &Question<'_>, language: Language) -> Vec<Block> 
     let tested = question.server.as_ref().filter(|server| server.sum(Level::Meaning, |_| true).tried() > 0);
     let Some((server, conformance)) = tested.zip(question.results.conformance.as_ref()) else {
         return vec![Block::text(
-            language.pick("Unknown: this run sent no API cases.", "未知：本次运行没有发送 API 用例。"),
+            language.pick("Unknown, because this run did not test API compatibility.", "未知，因为本次运行没有测试 API 兼容性。"),
         )];
     };
     let reference = compatibility::reference_name(conformance);
@@ -29,7 +29,7 @@ pub(super) fn blocks(question: &Question<'_>, language: Language) -> Vec<Block> 
     }
     let causes = causes(server, conformance, language);
     if !causes.is_empty() {
-        blocks.push(Block::text(language.pick("The most harmful differences come first:", "危害最大的差异排在最前：")));
+        blocks.push(Block::text(language.pick("These are the most harmful differences:", "危害最大的差异如下：")));
         blocks.push(Block::List(causes));
     }
     blocks.extend(features::table(conformance, "", language).block());
@@ -45,7 +45,7 @@ fn summary(server: &Server<'_>, sum: &Sum, reference: &str, language: Language) 
     let [tried, differing] = [sum.tried(), sum.differing()].map(format::count);
     let sentence = say!(
         language,
-        "Of {tried} requests, {differing} get another response than at {reference}.",
+        "Of {tried} requests, {differing} get a different response than on {reference}.",
         "在 {tried} 个请求中，{differing} 个得到的响应与 {reference} 不同。",
     );
     let clients = server.of_clients(Level::Meaning);
@@ -53,7 +53,7 @@ fn summary(server: &Server<'_>, sum: &Sum, reference: &str, language: Language) 
     let percent = format::percent(clients.same, clients.all);
     let note = say!(
         language,
-        "{words} requests of official clients get the same response. Many cases try unusual input.",
+        "{words} requests that official clients send get the same response. Many cases test unusual input.",
         "官方客户端的 {of} 个请求中有 {same} 个（{percent}）得到相同的响应。许多用例使用的是不常见的输入。",
     );
     Cell::new(sentence).note(if clients.all > 0 { note } else { String::new() }).link(all_differences(server))
@@ -65,17 +65,17 @@ fn effect_line(server: &Server<'_>, sum: &Sum, effect: Effect, language: Languag
     let sentence = match effect {
         Effect::Fails => say!(
             language,
-            "{count} of the {working} requests that work at Nacos fail.",
+            "{count} of the {working} requests that succeed on Nacos fail.",
             "在 Nacos 上能成功的 {working} 个请求中，{count} 个会失败。",
         ),
         Effect::Changes => say!(
             language,
-            "{count} more of them succeed with another response.",
+            "Another {count} of these requests succeed, but with a different response.",
             "其中另有 {count} 个能成功，但响应不同。",
         ),
         Effect::Refused => say!(
             language,
-            "{count} of the {refused} requests that Nacos refuses get another response.",
+            "{count} of the {refused} requests that Nacos refuses get a different response.",
             "在 Nacos 拒绝的 {refused} 个请求中，{count} 个的响应不同。",
         ),
     };
@@ -117,7 +117,7 @@ fn causes(server: &Server<'_>, conformance: &Conformance, language: Language) ->
     }
     let more = server.sum(Level::Meaning, |_| true).differing().saturating_sub(listed);
     if more > 0 && !lines.is_empty() {
-        let (count, requests) = (format::count(more), format::plural(more, "further request", "further requests"));
+        let (count, requests) = (format::count(more), format::plural(more, "more request", "more requests"));
         let rest = say!(language, "Other causes: {requests}.", "其他原因：另有 {count} 个请求。");
         lines.push(Cell::new(rest).link(all_differences(server)));
     }
@@ -131,7 +131,7 @@ fn cause(case: &CaseResult, worst: &Finding<'_>, conformance: &Conformance, lang
     match (worst.harm, stops, worst.field) {
         (Harm::Denied | Harm::Failure, Some(stops), _) => language.pick(&stops.en, &stops.zh).to_owned(),
         (Harm::MissingPermissionCheck, ..) => {
-            say!(language, "{endpoint} succeeds without the permission", "{endpoint} 在没有权限时也能成功")
+            say!(language, "{endpoint} succeeds without the required permission", "{endpoint} 在没有权限时也能成功")
         }
         (Harm::LostDeletion, ..) => say!(language, "{endpoint} returns deleted data", "{endpoint} 返回已删除的数据"),
         (Harm::WrongData, ..) if worst.what == harm::SUCCEEDS => {

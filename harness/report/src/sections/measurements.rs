@@ -22,19 +22,20 @@ pub(super) const INCONCLUSIVE: &str = "A figure is inconclusive if its rounds di
     lowest, or a rate rises or falls by more than a quarter from the first round to the last. Such a figure is shown as \
     its range over the rounds, and has no ratio.";
 
-const CURVES: &str = "Each curve is a whole distribution: the share of the operations that was done after a time. A flat \
-    stretch between two steps means two ways of being served.";
-const SCALING: &str = "The same measurement with one thing varied. The small rings are the medians of single rounds. The \
-    growth is that of a power law: 0 is constant, 1 is linear.";
-const FLEET: &str = "Each phase of the fleet from its beginning, over all rounds: the pushes per second, and the 99th \
-    percentile of the staleness of the changes that arrived then.";
+const CURVES: &str = "Each curve shows a whole distribution: the share of operations that had completed after a given \
+    time. A flat stretch between two steps means that the operations fall into a fast group and a slow group.";
+const SCALING: &str = "Each chart repeats one measurement while one parameter varies. The small rings are the medians \
+    of single rounds. Growth is given as the exponent of a power law, where 0 means constant and 1 means linear.";
+const FLEET: &str = "Each chart shows one phase of the fleet benchmark from its start, combined over all rounds. It \
+    plots either the pushes per second, or the 99th percentile of the staleness of the changes that arrived at that \
+    time.";
 
 pub(super) fn sections(results: &Results, groups: &[Group]) -> anyhow::Result<Vec<Section>> {
     let (scalings, scaled) = scalings(results, groups);
     let single: Vec<&Group> = groups.iter().filter(|group| !is_in(&scaled, group) && !requests::has(group)).collect();
     let mut overview = Vec::from_iter(table(results, &single).block());
     if !overview.is_empty() {
-        overview.extend(ratios(results, groups).block().map(|table| Block::folded("Every ratio", vec![table])));
+        overview.extend(ratios(results, groups).block().map(|table| Block::folded("All ratios", vec![table])));
         let mut all_series = single.iter().flat_map(|group| &group.series);
         if all_series.any(|series| series.is_inconclusive("p50") || series.is_inconclusive("p99")) {
             overview.push(Block::note(INCONCLUSIVE));
@@ -95,7 +96,7 @@ fn notes(groups: &[&Group]) -> Vec<Block> {
     for group in groups.iter().filter(|group| group.shape() != Shape::Curve) {
         for series in &group.series {
             notes.extend(
-                series.notes.iter().map(|note| Block::note(&format!("{} at {}: {note}", group.title(), series.target))),
+                series.notes.iter().map(|note| Block::note(&format!("{} on {}: {note}", group.title(), series.target))),
             );
         }
     }

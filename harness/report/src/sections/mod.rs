@@ -43,7 +43,7 @@ use super::{Comparison, conditions, figures, format, headlines, plot};
 pub(crate) fn report(results: &Results, comparison: Option<&Comparison>) -> anyhow::Result<Page> {
     let (run, groups) = (&results.run, figures::groups(results));
     let mut sections =
-        Vec::from_iter(comparison.map(|it| Section::new("baseline", "Against the baseline", it.blocks())));
+        Vec::from_iter(comparison.map(|it| Section::new("baseline", "Comparison with the baseline", it.blocks())));
     sections.push(verdicts::agreement(results));
     sections.extend(results.conformance.iter().map(|conformance| counts::section(conformance, "")));
     sections.push(faults::section(results));

@@ -5,15 +5,15 @@ use tandem_results::experiments::load::{OPEN_LOOP_METHOD, SATURATION_METHOD, WAR
 
 use crate::figures::Group;
 
-const WARM_UP_IN_EVERY_ROUND: &str = "In every round, each kind of request has its own warm-up directly before it is \
-    measured. At every target, the warm-up sends that request at full speed until the rates of two successive periods \
-    differ by at most 5 % and no JVM is compiling, or until its time limit.";
+const WARM_UP_IN_EVERY_ROUND: &str = "In every round, each kind of request has its own warm-up immediately before it \
+    is measured. On every target, the warm-up sends that request at full speed. It ends when the throughput of two \
+    successive periods differs by at most 5 % and no JVM is compiling, or when it reaches its time limit.";
 
 /// The beginning of the note on a warm-up in the results of 0.3.0 and earlier.
 const WARMED_UP_ONCE: &str = "warmed up for ";
 
-const WARM_UP_ONCE: &str = "In runs of 0.3.0 and earlier, each kind of request had a warm-up only once after the start of \
-    a cluster. Further rounds at that cluster had none.";
+const WARM_UP_ONCE: &str = "In runs of 0.3.0 and earlier, each kind of request was warmed up only once after a \
+    cluster had started. Later rounds on that cluster had no warm-up.";
 
 const BURST_FROM_REQUEST: &str = "The figure \"from the first request\" counts from when the first registration is sent. \
     It is the headline figure, because a server cannot improve it by acknowledging late.";

@@ -12,9 +12,9 @@ use crate::figures::{self, Group, Standing};
 use crate::format;
 use crate::page::{Block, Cell, Section, Table, Tone};
 
-const EXPLANATION: &str = "Medians of the rounds. The worst ratio is the highest ratio to another server that the first \
-    product on the command line has, real Nacos aside. Above 1, that product takes more CPU time. A dash means that a \
-    server lacks the request.";
+const EXPLANATION: &str = "The figures are medians of the rounds. The worst ratio compares the first product on the \
+    command line, not counting Nacos, with the server against which it does worst. A ratio above 1 means that this \
+    product takes more CPU time. A dash means that a server does not support the request.";
 
 /// Whether a group belongs into this section, and into no other.
 pub(crate) fn has(group: &Group) -> bool {
@@ -37,7 +37,7 @@ pub(crate) fn section(results: &Results, groups: &[Group]) -> Section {
         for series in &group.series {
             let first = series.notes.iter().find(|note| *note != WARMED_UP).filter(|_| series.errors > 0);
             notes.extend(
-                first.map(|note| Block::note(&format!("{request} by {interface} at {}: {note}", series.target))),
+                first.map(|note| Block::note(&format!("{request} by {interface} on {}: {note}", series.target))),
             );
         }
     }
@@ -75,7 +75,7 @@ impl Worst<'_> {
             (true, true) => Tone::Good,
             (true, false) => Tone::Bad,
         };
-        let note = format!("{low:.2}–{high:.2}, {} over {}", self.target, self.reference);
+        let note = format!("{low:.2}–{high:.2}, {} relative to {}", self.target, self.reference);
         Cell::new(format!("{value:.2}")).note(note).tone(tone)
     }
 }

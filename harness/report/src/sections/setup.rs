@@ -72,10 +72,10 @@ pub(super) fn summary(question: &Question<'_>, language: Language) -> Vec<Cell> 
         None => results.targets.iter().collect(),
     };
     let mut lines = Vec::from_iter(targets.iter().map(|target| Cell::new(description(results, target, language))));
-    let authors = say!(language, "The makers of Tandem wrote this harness.", "本测试工具由 Tandem 的作者编写。");
+    let authors = say!(language, "The authors of Tandem also wrote this test harness.", "本测试工具由 Tandem 的作者编写。");
     lines.push(Cell::new(authors));
     if !results.targets.is_empty() {
-        let settings = language.pick("The settings that the harness changed", "测试工具修改过的配置");
+        let settings = language.pick("Settings that the harness changed", "测试工具修改过的配置");
         lines.push(Cell::new(settings).link(format!("#{ID}")));
     }
     lines
@@ -87,7 +87,7 @@ pub(super) fn missing_database(question: &Question<'_>, language: Language) -> O
     let is_started = candidate.nodes.iter().all(|node| node.kind != "url");
     let gap = say!(
         language,
-        "Clusters on MySQL, as most production clusters are. The storage affects the figures of configurations.",
+        "Clusters on MySQL, which most production clusters use. The storage affects the figures for configurations.",
         "使用 MySQL 的集群（大多数生产集群如此）。存储方式会影响与配置相关的结果。"
     );
     (is_started && !(has_database(candidate) && has_database(reference)))
@@ -117,7 +117,7 @@ fn settings(target: &Target) -> Vec<Block> {
     let blocks = |list: &Vec<String>| {
         let positions = target.nodes.iter().enumerate().filter(|(_, node)| node.settings.as_ref() == Some(list));
         let names = Vec::from_iter(positions.map(|(position, _)| format!("node {position}"))).join(", ");
-        let sentence = format!("Besides addresses, ports and folders, the harness gave these settings to {names}:");
+        let sentence = format!("In addition to addresses, ports and directories, the harness applied these settings to {names}:");
         [Block::note(&sentence), Block::Code(list.join("\n"))]
     };
     lists.into_iter().flat_map(blocks).collect()

@@ -37,7 +37,7 @@ pub(super) fn blocks(fault: &Fault) -> Vec<Block> {
     table.rows = events.into_iter().map(row).collect();
     let words = table
         .block()
-        .map(|table| if marks.is_empty() { Block::folded("The events in words", vec![table]) } else { table });
+        .map(|table| if marks.is_empty() { Block::folded("List of events", vec![table]) } else { table });
     Axis::of(fault).map(|axis| Block::Timeline(axis.draw(fault, &marks))).into_iter().chain(words).collect()
 }
 
@@ -79,7 +79,7 @@ fn events(fault: &Fault, marks: &[Mark<'_>]) -> Vec<Event> {
     events.truncate(EVENTS_MAX);
     for (number, mark) in (1..).zip(marks) {
         for evidence in &mark.violation.evidence {
-            let what = Cell::new(&evidence.what).note(format!("shows violation {number}"));
+            let what = Cell::new(&evidence.what).note(format!("evidence for violation {number}"));
             events.push(Event { at_ms: evidence.at_ms, who: name(evidence.node), what });
         }
         let what = Cell::new(format!("Violation {number}, {}: {}", mark.check, mark.violation.says)).tone(Tone::Bad);
@@ -104,11 +104,11 @@ fn shortages(fault: &Fault, lane: &Lane) -> Vec<Event> {
     let event = |stretch: &[(f64, u64)]| {
         let most = stretch.iter().map(|(_, missing)| *missing).max().filter(|most| *most > 0)?;
         let (first, last) = (stretch.first()?.0, stretch.last()?.0);
-        let what = Cell::new(format!("lacks up to {}", format::plural(most, "live instance", "live instances")));
+        let what = Cell::new(format!("is missing up to {}", format::plural(most, "live instance", "live instances")));
         Some(Event {
             at_ms: first,
             who: lane.name.clone(),
-            what: what.note(format!("last in the interval from {:.0} s", last / 1000.0)),
+            what: what.note(format!("last seen in the interval that starts at {:.0} s", last / 1000.0)),
         })
     };
     stretches.filter_map(event).collect()

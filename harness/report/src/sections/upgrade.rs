@@ -35,7 +35,7 @@ pub(crate) fn blocks(server: &Server<'_>, conformance: &Conformance, page: &str)
     table.rows = endpoints.iter().map(|(name, endpoint)| row(name, endpoint, page)).collect();
     let title = format!("What breaks from {} to {}", compatibility::reference_name(conformance), server.target);
     let about = format!(
-        "{} of {all} change in what a caller notices. Only requests that work before the upgrade count.",
+        "{} of {all} change in a way that a caller notices. Only requests that succeed before the upgrade are counted.",
         endpoints.len()
     );
     [Block::heading(&title), Block::text(&about)].into_iter().chain(table.block()).collect()

@@ -7,17 +7,17 @@ use crate::format;
 use crate::page::{Block, Cell, Section, Table};
 
 const VERIFY_METHOD: &str =
-    "Every item was read at all nodes. A difference counts only if it has lasted through further reads.";
-const AGREEMENT_METHOD: &str = "After random operations by many clients at every node: what each node replicates and serves, \
-    compared with the others and with what the clients were told.";
-const CLIENTS_METHOD: &str = "The steps that passed of those tried, and by what the subscriber was told of changes.";
-const RANDOM_METHOD: &str = "The same random requests at the target and at the reference beside it. A difference is shrunk to \
-    the shortest sequence that still shows it.";
-const ATTACK_METHOD: &str = "One host attacks a node while a client from another one goes on with heartbeats, lists and changes \
-    at 50 requests per second. The figures are what that client saw, until the node was normal again; a failed request counts \
-    with 3 s. Real Nacos is shown and not judged.";
-const EXPIRY_METHOD: &str = "One instance outside both the time that follows from how official nodes work, and what the real \
-    server showed in this run, is a failure.";
+    "Every item was read from all nodes. A difference is reported only if it persisted through repeated reads.";
+const AGREEMENT_METHOD: &str = "Many clients sent random operations to every node. The data that each node then \
+    replicated and served was compared with the other nodes, and with what the clients had been told.";
+const CLIENTS_METHOD: &str = "The table shows how many of the attempted steps passed, and how the subscriber was notified of changes.";
+const RANDOM_METHOD: &str = "The same random requests were sent to the target and to a running reference. Each \
+    difference is reduced to the shortest sequence that still shows it.";
+const ATTACK_METHOD: &str = "One host attacks a node while a normal client on another host sends heartbeats, list \
+    queries and changes at 50 requests per second. The figures are what that client observed until the node had \
+    recovered. A failed request counts as 3 s. Nacos is shown for comparison, and gets no verdict.";
+const EXPIRY_METHOD: &str = "The check fails if any instance falls outside both the time window that follows from the \
+    design of Nacos, and the window that Nacos showed in this run.";
 
 /// The blocks of a section with one table; none if the table is empty.
 fn blocks(method: &str, table: Table, findings: Vec<Block>) -> Vec<Block> {
@@ -49,11 +49,11 @@ pub(super) fn agreement(results: &Results) -> Section {
             let failures = agreement.pairs.iter().flat_map(|pair| &pair.failures);
             let lines: Vec<String> =
                 agreement.differences.iter().chain(&agreement.members).chain(failures).cloned().collect();
-            differences.extend(findings(&format!("Wrong at {}", agreement.target), &lines));
+            differences.extend(findings(&format!("Differences on {}", agreement.target), &lines));
         }
     }
     let method = if is_verification { VERIFY_METHOD } else { AGREEMENT_METHOD };
-    Section::new("agreement", "Do all nodes serve the same?", blocks(method, table, differences))
+    Section::new("agreement", "Do all nodes serve the same data?", blocks(method, table, differences))
 }
 
 /// An item of `verify` as a heading, and what each node serves.
@@ -69,7 +69,8 @@ fn operations(agreement: &Agreement) -> String {
     let failed: u64 = agreement.pairs.iter().map(|pair| pair.failed).sum();
     let (operations, breaks) = (format::count(agreement.acknowledged), agreement.breaks);
     format!(
-        "{operations} operations; agreed {after}, and broke {breaks} times; {held} of {} changes between pairs of nodes",
+        "{operations} operations; converged: {after}; diverged again: {breaks} times; {held} of {} changes between \
+         pairs of nodes arrived",
         held + failed
     )
 }
@@ -88,7 +89,7 @@ pub(crate) fn clients(results: &Results) -> Section {
         let lines: Vec<String> = unpassed
             .map(|step| format!("{} ({}): {}", step.step, Cell::verdict(step.outcome).text, step.reason))
             .collect();
-        failures.extend(findings(&format!("Not passed by {} at {target}", run.client), &lines));
+        failures.extend(findings(&format!("Steps that {} did not pass on {target}", run.client), &lines));
     }
     Section::new("clients", "Official clients", blocks(CLIENTS_METHOD, table, failures))
 }
@@ -108,16 +109,16 @@ pub(super) fn random(results: &Results) -> Section {
             .differences
             .iter()
             .map(|difference| format!("{}: {}", difference.steps.join(" → "), difference.reason));
-        let unrepeated = random.unrepeated.iter().map(|difference| format!("seen once, not again: {difference}"));
+        let unrepeated = random.unrepeated.iter().map(|difference| format!("seen once, but not reproducible: {difference}"));
         let lines: Vec<String> = shrunk.chain(unrepeated).chain(random.errors.iter().cloned()).collect();
-        seen.extend(findings(&format!("Seen at {}", random.target), &lines));
+        seen.extend(findings(&format!("Differences on {}", random.target), &lines));
     }
     Section::new("generated", "Generated requests", blocks(RANDOM_METHOD, random_table(&results.random), seen))
 }
 
 pub(crate) fn random_table(runs: &[Random]) -> Table {
-    let figures = ["Requests", "Responses compared", "Sequences", "that differ", "cut short", "Seed"];
-    let mut table = Table::new(&["Target", "Verdict", "On purpose"], &figures);
+    let figures = ["Requests", "Responses compared", "Sequences", "Differing", "Ended early", "Seed"];
+    let mut table = Table::new(&["Target", "Verdict", "Intentional differences"], &figures);
     for run in runs {
         let outcome = match run.differing {
             0 if run.errors.is_empty() && run.sequences > 0 => Outcome::Pass,
@@ -143,7 +144,7 @@ pub(crate) fn attacks(results: &Results) -> Section {
     }
     let failed = results.hostile.iter().filter(|attack| !attack.reason.is_empty());
     let lines: Vec<String> =
-        failed.map(|it| format!("{} at {}: {}. It sends {}", it.attack, it.target, it.reason, it.does)).collect();
+        failed.map(|it| format!("{} on {}: {}. The attack sends {}", it.attack, it.target, it.reason, it.does)).collect();
     Section::new("hostile", "Can a client stop a node?", blocks(ATTACK_METHOD, table, findings("Not passed", &lines)))
 }
 
@@ -167,7 +168,7 @@ fn attack_row(attack: &Hostile) -> Vec<Cell> {
 pub(super) fn expiry(results: &Results) -> Section {
     let mut table = Table::new(
         &["Target", "Verdict", "Change", "Seen"],
-        &["Instances", "Came after", "Official nodes", "Real in this run"],
+        &["Instances", "Observed after", "Expected of Nacos", "Nacos in this run"],
     );
     table.rows = results.windows.iter().map(expiry_row).collect();
     Section::new("expiry", "Expiry and health", blocks(EXPIRY_METHOD, table, Vec::new()))

@@ -16,10 +16,12 @@ use crate::sections::findings::{self, Observation};
 use crate::sections::language::Language;
 use crate::sections::setup;
 
-const FIGURES: &str = "Times count from the first fault on, and each is the longest of its run. Publishes are paused while a node \
-    without a fault acknowledges none; where all nodes have one, while no node does. An instance is dead once its client has \
-    deregistered it or has ended, and lists are those of gRPC subscribers. A configuration is stale if a node lacks it, or serves an old \
-    content, after its publish was acknowledged. A failed request counts although official clients then try the next node.";
+const FIGURES: &str = "Times are measured from the first fault on, and each time is the longest in its run. Publishes \
+    count as paused while any node without a fault acknowledges no publish. If all nodes have a fault, they count as \
+    paused while no node acknowledges a publish. An instance is dead once its client has deregistered it or has \
+    stopped. Dead and missing instances refer to the lists that gRPC subscribers hold. A configuration is stale if a \
+    node lacks it, or serves old content, after its publish was acknowledged. A request that fails on the first node \
+    counts as failed, although official clients then try the next node.";
 
 /// A scenario at a target in one run.
 #[derive(Clone, Copy)]
@@ -91,7 +93,7 @@ impl<'a> Matrix<'a> {
         let runs = self.repetitions(scenario, target);
         let failures = Vec::from_iter(runs.iter().filter(|played| played.fault.outcome == Outcome::Fail));
         let Some(shown) = failures.first().copied().or(runs.first()) else {
-            let what = format!("{scenario} at {target}");
+            let what = format!("{scenario} on {target}");
             let skipped = self.runs.iter().flat_map(|results| &results.skipped).find(|skipped| skipped.what == what);
             let reason = skipped.map_or("", |skipped| &skipped.reason);
             return match reason.strip_prefix(NOT_SUPPORTED) {
@@ -133,7 +135,7 @@ impl<'a> Matrix<'a> {
         };
         let held = Vec::from_iter(self.scenarios.iter().copied().filter(has_held));
         let mut blocks = vec![Block::heading(target)];
-        blocks.extend((!held.is_empty()).then(|| Block::text(&format!("Every check held in: {}.", held.join(", ")))));
+        blocks.extend((!held.is_empty()).then(|| Block::text(&format!("All checks passed in these scenarios: {}.", held.join(", ")))));
         let mut observations = Vec::new();
         let mut with_findings = Vec::new();
         for scenario in &self.scenarios {
@@ -168,24 +170,25 @@ impl<'a> Matrix<'a> {
     }
 
     pub(super) fn page(&self) -> Page {
-        let rule = "A verdict links its timeline. It is \"fail\" only if a second run has violated the same check. \
-            Every product has the same time to recover, so a slow recovery is a pass with its time.";
+        let rule = "Each verdict links to its timeline. A verdict is \"fail\" only if a second run violated the same check. \
+             Every product gets the same time to recover, so a slow recovery is a pass, and is shown with its \
+             duration.";
         let verdicts = match self.verdicts().block() {
             Some(table) => {
                 let unrecorded = self.runs.iter().find_map(|results| setup::unrecorded_settings(results));
                 [table, Block::note(rule)].into_iter().chain(unrecorded).collect()
             }
-            None => vec![Block::text("No run of tandem fault is published here.")],
+            None => vec![Block::text("This site has no run of tandem fault yet.")],
         };
         let analysis = self.targets.iter().flat_map(|target| self.analysis(target));
         let mut sections = vec![
             Section::new("verdicts", "Verdicts", verdicts),
-            Section::new("findings", "What held, and what did not", analysis.collect()),
+            Section::new("findings", "Findings for each product", analysis.collect()),
         ];
         if !self.scenarios.is_empty() {
-            sections.push(Section::new("figures", "What clients felt", vec![Block::text(FIGURES)]));
+            sections.push(Section::new("figures", "Impact on clients", vec![Block::text(FIGURES)]));
         }
         sections.extend(self.scenarios.iter().map(|scenario| self.figures(scenario)));
-        page("Faults", "The same faults at each product, under the same load.", sections)
+        page("Faults", "Each product gets the same faults under the same load.", sections)
     }
 }

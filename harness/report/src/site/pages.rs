@@ -96,10 +96,12 @@ fn overview(
         [drawing, Block::Code(format!("![{}: {}](badges/{}.svg)", badge.label, badge.value, badge.name))]
     };
     let adding = vec![
-        Block::text("Judge your own server at a clean commit of the harness, and look at its pages:"),
+        Block::text("To add your own server, test it with a harness that was built from a commit without local changes, and \
+             review the pages:"),
         Block::Code(ADD_A_RUN.to_owned()),
         Block::text(
-            "Then send site/runs/ID/results.json to the keeper of this site, who publishes it with the same command.",
+            "Then send site/runs/ID/results.json to the maintainer of this site, who publishes it with the same \
+             command.",
         ),
     ];
     let legend = (!boards.is_empty()).then(|| features::legend(Language::English));
@@ -112,9 +114,9 @@ fn overview(
         Section::new("add", "Add a run", adding),
     ];
     page(
-        "How close to real Nacos?",
-        "Servers that speak the protocols of Nacos, driven side by side with the real one. The makers of Tandem, which is \
-         one of these servers, wrote the harness.",
+        "How compatible with Nacos?",
+        "This site compares servers that implement the Nacos protocols with Nacos itself. Tandem is one of these \
+         servers, and its authors also wrote the test harness.",
         sections,
     )
 }
@@ -126,7 +128,7 @@ fn features_of(board: &Board<'_>) -> [Block; 2] {
             *head = Cell::new(&product).link(format!("{}.html", product_name(&product)));
         }
     }
-    [Block::heading(&format!("Beside Nacos {}", board.version)), Block::Table(table)]
+    [Block::heading(&format!("Compared with Nacos {}", board.version)), Block::Table(table)]
 }
 
 fn run_table<'a>(runs: impl IntoIterator<Item = &'a Results>) -> Vec<Block> {
@@ -154,7 +156,7 @@ fn compatibility(boards: &[Board<'_>]) -> Page {
     };
     page(
         "Compatibility",
-        "A response is the same if a client would notice no difference.",
+        "A response counts as the same if a client would notice no difference.",
         boards.iter().map(section).collect(),
     )
 }
@@ -168,8 +170,8 @@ fn board_page(board: &Board<'_>) -> Page {
         Section::new("runs", "Runs", run_table(runs)),
     ];
     page(
-        &format!("Beside Nacos {}", board.version),
-        "The columns may come from several runs. Every verdict was found within one.",
+        &format!("Compared with Nacos {}", board.version),
+        "The columns may come from different runs, but each verdict comes from a single run.",
         sections,
     )
 }
@@ -190,17 +192,18 @@ fn product_page(name: &str, runs: &[&Results], columns: &[Column<'_>]) -> Page {
         blocks.push(features::legend(Language::English));
         blocks.extend(counts::of_server(server, column.conformance, Level::Meaning, &report));
         blocks.extend(counts::causes(server, Level::Meaning, &report, counts::CAUSES_MAX));
-        sections.push(Section::new(&format!("nacos-{}", slug(version)), &format!("Beside Nacos {version}"), blocks));
+        sections.push(Section::new(&format!("nacos-{}", slug(version)), &format!("Compared with Nacos {version}"), blocks));
     }
     sections.push(Section::new("runs", "Runs", run_table(runs.iter().copied())));
-    page(name, "Its features, its differences and its runs.", sections)
+    page(name, "Features, differences from Nacos, and published runs.", sections)
 }
 
 fn method(runs: &[Results]) -> Page {
     let groups: Vec<_> = runs.iter().flat_map(figures::groups).collect();
-    let of_cases = "A case is a request, or a conversation of gRPC clients, with a known state before it. It goes to the judged \
-        server and to real Nacos beside it, or is compared with a recording, which a report then says. What cannot be the same \
-        twice is left out, such as times and a server's own address. A case that was not sent never counts as the same.";
+    let of_cases = "A case is one request, or a sequence of gRPC messages, that starts from a known state. The harness sends it \
+         to the tested server and to a running Nacos server. If it uses recorded Nacos responses instead, the report \
+         says so. Values that vary between runs, such as timestamps and a server's own address, are ignored. A case \
+         that was not sent never counts as the same.";
     let mut commands = Vec::new();
     for run in runs.iter().map(|results| &results.run) {
         commands.push(Block::note(&format!(
@@ -214,7 +217,7 @@ fn method(runs: &[Results]) -> Page {
     let sections = vec![
         Section::new("cases", "What counts as compatible", vec![Block::text(of_cases), Block::text(counts::LEVELS)]),
         Section::new("figures", "How it was measured", about::methods(&groups)),
-        Section::new("repeat", "How to repeat it", commands),
+        Section::new("repeat", "How to reproduce it", commands),
     ];
-    page("Method", "How it was measured, on what, and how to repeat it.", sections)
+    page("Method", "How the results were measured, on which hardware, and how to reproduce them.", sections)
 }

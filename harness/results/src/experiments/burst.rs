@@ -11,8 +11,8 @@ pub const ABOUT: About = About {
     title: "Burst convergence",
     does: "converges after a burst of registrations in",
     shape: Shape::Bars,
-    method: "Many instances are registered at once, spread over the nodes and without a warm-up. The clock stops when \
-        every node shows all of them.",
+    method: "Many instances are registered at once, spread over the nodes, without a warm-up. The clock stops when \
+        every node lists all of them.",
     ..About::TIME
 };
 

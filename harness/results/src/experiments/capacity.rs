@@ -19,11 +19,13 @@ pub const ABOUT: About = About {
     smaller: "fewer",
     larger: "more",
     shape: Shape::Bars,
-    method: "The highest number of instances that send a heartbeat every 5 s, each at its own moment, while 99 % of the \
-        heartbeats are answered within 100 ms and no node shows a live instance as unhealthy or lacks it. The number is \
-        doubled until it fails, then bisected to a tenth. The generator shares the machine and sends over a few \
-        connections. Over gRPC, instances live by their connections, each connection sends a health check every 5 s, \
-        and the 100 ms apply to list queries. Where the generator itself was too slow, the number is a lower bound.",
+    method: "Capacity is the highest number of instances that a cluster keeps alive. Each instance sends a heartbeat \
+        every 5 s, and the heartbeats are spread over that interval. A number passes if 99 % of the heartbeats get a \
+        response within 100 ms, and no node omits a live instance or lists it as unhealthy. The number is doubled \
+        until it fails, and then bisected to a precision of 10 %. The load generator shares the machine and uses only \
+        a few connections. Over gRPC, an open connection keeps an instance alive, each connection sends a health \
+        check every 5 s, and the limit of 100 ms applies to list queries. If the load generator itself was too slow, \
+        the result is a lower bound.",
     ..About::TIME
 };
 
@@ -35,8 +37,8 @@ pub const ABOUT_AT_SIZE: About = About {
     smaller: "less",
     larger: "more",
     stat: "p99",
-    method: "At each number of instances that the search for the capacity tried: latency of the heartbeats (over \
-        gRPC, of list queries) from the moment they were due, CPU time of all nodes together, and resident memory of each \
-        node.",
+    method: "These figures are recorded for each number of instances that the capacity search tried. Latency is \
+        measured for heartbeats (for list queries over gRPC), from the moment when they were due. CPU time is the sum \
+        over all nodes, and memory is the resident memory of each node.",
     ..About::TIME
 };

@@ -5,10 +5,11 @@ use super::{About, Shape};
 /// Agreement on configurations.
 pub const ABOUT: About = About {
     name: "config-agreement",
-    title: "Agreement on configurations",
+    title: "Configuration convergence",
     does: "agrees on concurrent publishes in",
     shape: Shape::Bars,
-    method: "All nodes take 500 publishes of 20 configurations, 12 at a time. The value is the time from the last \
-        acknowledgement until all nodes serve the same contents, and the same history where the user may read it.",
+    method: "The harness sends 500 publishes of 20 configurations to all nodes, 12 at a time. The figure is the time \
+        from the last acknowledgement until all nodes serve the same contents. The nodes must also serve the same \
+        history, if the user is allowed to read it.",
     ..About::TIME
 };

@@ -17,10 +17,12 @@ pub const STALENESS: About = About {
     title: "Staleness in a fleet",
     does: "brings a change to the applications of a fleet in",
     stat: "p99",
-    method: "Applications with two gRPC connections each, an instance, subscriptions and a listener. All subscribe to one \
-        shared service. After a warm-up with a small fleet they start, rest, see that service replaced and their shared \
-        configuration changed, and lose a node. Staleness is the time from when a change is due until a subscriber has it. \
-        A phase ends when all have the right lists, and nothing was pushed for 1.5 s. CPU time and memory are those of all nodes together.",
+    method: "Each simulated application has two gRPC connections, an instance, subscriptions and a listener. All \
+        applications subscribe to one shared service. A small fleet warms the servers up first. Then the applications \
+        start and stay idle, the instances of the shared service are replaced, a shared configuration changes, and a \
+        node fails. Staleness is the time from when a change is due until a subscriber has received it. A phase ends \
+        when all applications have the correct lists and nothing has been pushed for 1.5 s. CPU time and memory are \
+        sums over all nodes.",
     ..About::TIME
 };
 
@@ -58,4 +60,4 @@ pub const BYTES: About = About {
 
 /// CPU time of the fleet itself.
 pub const GENERATOR: About =
-    About { name: "fleet-generator", title: "CPU time of the fleet itself", does: "costs the fleet", ..COST };
+    About { name: "fleet-generator", title: "CPU time of the fleet's load generator", does: "costs the fleet", ..COST };

@@ -10,19 +10,21 @@ pub const SYNC: About = About {
     name: "sync-latency",
     title: "Sync latency",
     does: "has a sync latency of",
-    method: "An instance is registered at one node. The clock starts when the request is sent or, in the other \
-        rows, when it is acknowledged. It stops when a query at every node has shown the instance. Queries begin at the \
-        acknowledgement and pause for 1 ms, which is the resolution.",
+    method: "An instance is registered on one node. The clock starts when the request is sent, or when it is \
+        acknowledged for figures marked \"from the acknowledgement\". The clock stops when every node has returned \
+        the instance in a query. The queries begin at the acknowledgement and are 1 ms apart, which is the resolution \
+        of the measurement.",
     ..About::TIME
 };
 
 /// Deregister latency.
 pub const DEREGISTER: About = About {
     name: "deregister-latency",
-    title: "Deregister latency",
+    title: "Deregistration latency",
     does: "has a deregister latency of",
-    method: "An instance that every node shows is deregistered at one node. The clock starts when the request is \
-        sent or, in the other rows, when it is acknowledged. It stops when a query at every node has not shown it.",
+    method: "An instance that every node lists is deregistered on one node. The clock starts when the request is \
+        sent, or when it is acknowledged for figures marked \"from the acknowledgement\". The clock stops when every \
+        node has answered a query without the instance.",
     ..About::TIME
 };
 
@@ -31,9 +33,9 @@ pub const READ_AFTER_WRITE: About = About {
     name: "read-after-write",
     title: "Reads after persistent writes",
     does: "shows an acknowledged persistent write in",
-    method: "A persistent instance of a fresh service is registered at one node. The clock starts at the \
-        acknowledgement and stops, for the node written to and for each other node, when a query there first \
-        shows it.",
+    method: "A persistent instance of a new service is registered on one node. The clock starts at the \
+        acknowledgement. It stops separately for the node that received the write and for each other node, when that \
+        node first returns the instance in a query.",
     ..About::TIME
 };
 
@@ -42,9 +44,10 @@ pub const PUSH: About = About {
     name: "push-latency",
     title: "Push latency",
     does: "has a push latency of",
-    method: "A subscriber of every node listens for pushes: over its connection with gRPC, by UDP with HTTP. The clock \
-        starts when a registration is sent or, in the other rows, when it is acknowledged. It stops when every subscriber \
-        has a push that lists the instance. A push can overtake the acknowledgement.",
+    method: "Each node has one subscriber. A gRPC subscriber receives pushes over its connection, and an HTTP \
+        subscriber receives them by UDP. The clock starts when a registration is sent, or when it is acknowledged for \
+        figures marked \"from the acknowledgement\". The clock stops when every subscriber has received a push that \
+        lists the instance. A push can arrive before the acknowledgement.",
     ..About::TIME
 };
 
@@ -53,8 +56,8 @@ pub const PUSH_GRPC: About = About {
     name: "grpc-push-latency",
     title: "Push latency of gRPC clients",
     does: "has a gRPC push latency of",
-    method: "A subscriber of every node has a gRPC connection, as Nacos 2.x clients do. The clock starts when a \
-        registration is sent or, in the other rows, when it is acknowledged. It stops when every subscriber has a \
-        message that lists the instance.",
+    method: "Each node has one subscriber with a gRPC connection, like a Nacos 2.x client. The clock starts when a \
+        registration is sent, or when it is acknowledged for figures marked \"from the acknowledgement\". The clock \
+        stops when every subscriber has received a message that lists the instance.",
     ..About::TIME
 };

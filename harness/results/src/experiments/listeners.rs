@@ -11,13 +11,14 @@ pub const CONCERNED: &str = "concerned";
 /// The time until the last listener is told.
 pub const TOLD: About = About {
     name: "config-listeners",
-    title: "Notification of many listeners",
+    title: "Configuration notification latency with many listeners",
     does: "notifies many listeners in",
     shape: Shape::Bars,
-    method: "Each listener has a connection of its own, and they are spread evenly over the nodes. One in a thousand waits \
-        for one configuration, and all others for a second one. Each also waits for nine configurations that never appear. \
-        The clock starts when a publish is sent, and stops when the last listener of that configuration is told. \
-        The memory is the growth of all nodes together while the listeners wait.",
+    method: "Each listener has its own connection, and the listeners are spread evenly over the nodes. One listener \
+        in a thousand watches one configuration, and all other listeners watch a second configuration. Each listener \
+        also watches nine configurations that are never published. The clock starts when a publish is sent, and stops \
+        when the last listener of that configuration is notified. The memory figure is the total growth of all nodes \
+        while the listeners wait.",
     ..About::TIME
 };
 

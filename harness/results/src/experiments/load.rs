@@ -12,15 +12,15 @@ pub const ABOUT: About = About {
 };
 
 /// The method of rows that were measured at a fixed rate.
-pub const OPEN_LOOP_METHOD: &str = "Open loop, for the figures with a rate in their name: every request is due at a \
-    moment fixed before the run, and its latency counts from that moment, whether or not it could be sent then. A server \
-    that stalls is charged for everything that was due meanwhile. The load generator's own lag is measured separately, \
-    and a report states it below its table of figures.";
+pub const OPEN_LOOP_METHOD: &str = "Figures with a rate in their name are measured in an open loop. The send time of \
+    every request is fixed before the run, and latency counts from that time even if the request was sent later. A \
+    server that stalls is therefore charged for every request that was due during the stall. The load generator's own \
+    lag is measured separately, and is shown below the table of figures.";
 
 /// The method of rows that were measured at full speed.
-pub const SATURATION_METHOD: &str = "Saturation, for throughput and CPU time: every connection sends its next request as \
-    soon as it has the response to the last one. The rate is sampled four times a second. The CPU time of all nodes \
-    together is divided by the number of responses.";
+pub const SATURATION_METHOD: &str = "Throughput and CPU time are measured at saturation: every connection sends its \
+    next request as soon as it has received the previous response. The throughput is sampled four times a second. The \
+    total CPU time of all nodes is divided by the number of responses.";
 
 /// The note of a row that had its own warm-up in every round. Reports find such rows by it.
 pub const WARMED_UP: &str = "every round had its own warm-up";
@@ -44,7 +44,7 @@ pub const QUERY: About =
 /// Publishes of configurations under load.
 pub const PUBLISH: About = About {
     name: "load-publish",
-    title: "Publishes of configurations under load",
+    title: "Configuration publishes under load",
     does: "answers publishes under load in",
     ..ABOUT
 };
@@ -52,7 +52,7 @@ pub const PUBLISH: About = About {
 /// Reads of configurations under load.
 pub const READ: About = About {
     name: "load-read",
-    title: "Reads of configurations under load",
+    title: "Configuration reads under load",
     does: "answers reads under load in",
     ..ABOUT
 };

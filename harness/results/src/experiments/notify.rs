@@ -11,9 +11,10 @@ pub const ELSEWHERE: (&str, &str) = ("listener", "on another node");
 /// Notification of listeners.
 pub const ABOUT: About = About {
     name: NAME,
-    title: "Notification of listeners",
+    title: "Configuration notification latency",
     does: "notifies the listeners of a configuration in",
-    method: "A listener of every node waits for a configuration: over its connection with gRPC, by a long poll with \
-        HTTP. The clock starts when a publish is sent, and stops when the listener is told of the change.",
+    method: "Each node has one listener that watches a configuration. A gRPC listener waits on its connection, and an \
+        HTTP listener uses long polling. The clock starts when a publish is sent, and stops when the listener is \
+        notified of the change.",
     ..About::TIME
 };

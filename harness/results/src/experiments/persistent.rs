@@ -7,8 +7,8 @@ pub const ABOUT: About = About {
     name: "load-persistent",
     title: "Persistent writes under load",
     does: "has a persistent write latency of",
-    method: "Changes of registered persistent instances, each of a service of its own and each one entry of the log, \
-        acknowledged when a Raft quorum has it on disk. Afterwards \
-        every node must hold all of them, and all nodes the same.",
+    method: "Each request changes a registered persistent instance, and every instance belongs to a different \
+        service. A change is one entry of the Raft log, and is acknowledged when a quorum has stored it on disk. \
+        Afterwards, every node must have all instances, and all nodes must agree.",
     ..load::ABOUT
 };

@@ -5,15 +5,15 @@ use super::{About, Shape};
 /// The experiment.
 pub const ABOUT: About = About {
     name: "requests",
-    title: "CPU time of a request",
+    title: "CPU time per request",
     does: "takes for a request",
     smaller: "less",
     larger: "more",
     shape: Shape::Bars,
-    method: "Each request is sent at full speed, after a check that its responses have the expected entries. The figure is \
-        the CPU time of all nodes and their database server, divided by the responses. After writes it includes what the \
-        servers do until they are at rest. Tandem and Nacos sync a write to the disk before they respond, and r-nacos \
-        0.8.8 does not.",
+    method: "The harness first checks that the responses contain the expected entries, and then sends each request at \
+        full speed. The figure is the CPU time of all nodes and their database server, divided by the number of \
+        responses. For writes, it includes the background work until the servers are idle again. Tandem and Nacos \
+        sync a write to disk before they respond, but r-nacos 0.8.8 does not.",
     ..About::TIME
 };
 

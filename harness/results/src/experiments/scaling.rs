@@ -7,9 +7,9 @@ pub const ABOUT: About = About {
     stat: "p99",
     smaller: "faster",
     larger: "slower",
-    method: "The same requests while the number of services, of instances per service, or of nodes grows: latency at a low \
-        rate, then CPU time of all nodes together per 1,000 requests at full speed, and resident memory of each \
-        node.",
+    method: "The same requests are measured while the number of services, of instances per service, or of nodes \
+        grows. Latency is measured at a low rate. The total CPU time of all nodes per 1,000 requests is measured at \
+        full speed. Memory is the resident memory of each node.",
     ..About::TIME
 };
 
@@ -26,7 +26,7 @@ pub const LIST: About = About { name: "scaling-list", title: "List query", does:
 /// Memory of a node.
 pub const MEMORY: About = About {
     name: "scaling-memory",
-    title: "Memory of a node",
+    title: "Memory per node",
     does: "holds per node",
     smaller: "less",
     larger: "more",
@@ -38,12 +38,13 @@ pub const MEMORY: About = About {
 /// Traffic between nodes for a registration.
 pub const TRAFFIC: About = About {
     name: "scaling-traffic",
-    title: "Traffic between nodes for a registration",
+    title: "Traffic between nodes per registration",
     does: "sends between its nodes for a registration",
     smaller: "less",
     larger: "more",
     shape: Shape::Bars,
-    method: "Bytes of all packets between the nodes, headers included, while instances are registered at a low rate, less \
-        those of an idle time of the same length, divided by the registrations.",
+    method: "The harness counts the bytes of all packets between the nodes, including headers, while it registers \
+        instances at a low rate. It subtracts the traffic of an idle period of the same length, and divides by the \
+        number of registrations.",
     ..About::TIME
 };

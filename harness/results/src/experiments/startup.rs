@@ -11,6 +11,7 @@ pub const ABOUT: About = About {
     title: "Start-up",
     does: "has a start-up time of",
     shape: Shape::Bars,
-    method: "From the start of the first process until every node takes writes and they show on all nodes.",
+    method: "The clock starts when the first process starts. It stops when every node accepts writes and these writes \
+        are visible on all nodes.",
     ..About::TIME
 };

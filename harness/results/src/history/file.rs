@@ -50,7 +50,7 @@ pub fn read<E: DeserializeOwned>(path: &Path) -> Result<Vec<E>> {
     for (number, line) in BufReader::new(file).lines().enumerate().take(EVENTS_MAX) {
         let line = line.with_context(|| format!("cannot read {}", path.display()))?;
         let event = serde_json::from_str(&line)
-            .with_context(|| format!("line {} of {} is no event", number + 1, path.display()))?;
+            .with_context(|| format!("line {} of {} is not a valid event", number + 1, path.display()))?;
         events.push(event);
     }
     Ok(events)
@@ -73,6 +73,6 @@ pub fn header(path: &Path) -> Result<Header> {
     let first = std::fs::File::open(path).ok().and_then(|file| BufReader::new(file).lines().next()?.ok());
     match first.and_then(|line| of(serde_json::from_str(&line).ok()?)) {
         Some(header) => Ok(header),
-        None => load(path)?.into_iter().find_map(of).with_context(|| format!("{} has no beginning", path.display())),
+        None => load(path)?.into_iter().find_map(of).with_context(|| format!("{} lacks the header event that begins a history", path.display())),
     }
 }

@@ -33,7 +33,7 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
         let (first, last): (u32, u32) =
             (first.parse().map_err(D::Error::custom)?, last.parse().map_err(D::Error::custom)?);
         if last < first || numbers.len() + (last - first) as usize > NUMBERS_MAX {
-            return Err(D::Error::custom(format!("{span:?} is no span")));
+            return Err(D::Error::custom(format!("{span:?} is not a valid range")));
         }
         numbers.extend(first..=last);
     }

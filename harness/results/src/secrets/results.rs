@@ -28,7 +28,7 @@ impl Results {
         if let Some(conformance) = &mut self.conformance {
             conformance.cases = cases;
         }
-        outcome.context("the secrets in the results cannot be masked")
+        outcome.context("cannot mask the secrets in the results")
     }
 
     /// Masks the texts of all fields, so that a new field cannot be forgotten.

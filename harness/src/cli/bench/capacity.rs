@@ -27,29 +27,30 @@ const HTTP_CONNECTIONS: usize = 8;
 /// The longest measurement of one size.
 const HOLD_MAX: Duration = Duration::from_secs(600);
 
-/// Find the highest number of instances whose heartbeats a cluster answers in time.
+/// Find the highest number of instances whose heartbeats a cluster handles in time.
 ///
-/// Each instance sends a heartbeat every 5 s, at its own moment. A number holds when 99 % of the heartbeats are answered
-/// within 100 ms, and no node ever shows a live instance as unhealthy or lacks it. With --instances, exits with 1 when
-/// the number does not hold.
+/// Each instance sends a heartbeat every 5 s, and the heartbeats are spread over that interval. A number of instances
+/// passes if 99 % of the heartbeats get a response within 100 ms, and no node ever omits a live instance or lists it
+/// as unhealthy. With --instances, the command exits with 1 if that number does not pass.
 ///
-/// Over gRPC, instances live by their connections. Each connection sends a health check every 5 s, and the 100 ms apply
-/// to list queries.
+/// Over gRPC, an open connection keeps an instance alive. Each connection sends a health check every 5 s, and the
+/// limit of 100 ms applies to list queries.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct CapacityArgs {
-    /// Try this number of instances only
+    /// Test only this number of instances
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     instances: Option<u32>,
-    /// How long each number is measured, at most 10m
+    /// Measurement time for each number of instances, at most 10m
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = hold)]
     duration: Duration,
     /// Instances per service
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     per_service: u32,
-    /// Instances that each gRPC connection holds, all of different services [default: 10]
+    /// Instances per gRPC connection, each in a different service [default: 10]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     per_connection: Option<u32>,
-    /// HTTP connections to each node; with TLS, a login or --max-rate each has one request in flight, otherwise several [default: 8]
+    /// HTTP connections to each node. A connection has several requests in flight, or only one with TLS,
+    /// authentication or --max-rate [default: 8]
     #[arg(long, hide_short_help = true, value_parser = clap::value_parser!(u32).range(1..=1000))]
     connections: Option<u32>,
     #[command(flatten)]
@@ -79,11 +80,11 @@ pub(super) async fn run(args: CapacityArgs) -> anyhow::Result<ExitCode> {
     let speaks_grpc = |target: &TargetSpec| target.protocol.unwrap_or(usual) == Protocol::Grpc;
     ensure!(
         args.per_connection.is_none() || measuring.plan.targets.iter().any(speaks_grpc),
-        "--per-connection is for gRPC, but the clients of this run speak HTTP; --connections is for HTTP"
+        "--per-connection is for gRPC, but the clients of this run use HTTP; use --connections instead"
     );
     ensure!(
         args.connections.is_none() || !measuring.plan.targets.iter().all(speaks_grpc),
-        "--connections is for HTTP, but the clients of this run speak gRPC; use --per-connection, or add --protocol v1"
+        "--connections is for HTTP, but the clients of this run use gRPC; use --per-connection, or add --protocol v1"
     );
     measuring.measure(held).await
 }

@@ -25,23 +25,26 @@ const LISTENERS_PER_RATE: u32 = 2;
 /// The direction between two official nodes of a mixed cluster.
 const AMONG_OFFICIAL: &str = "nacos→nacos";
 
-/// Measure how soon published configurations reach listeners at every node, and what waiting listeners cost.
+/// Measure how long a configuration change takes to reach listeners on every node, and how much memory waiting
+/// listeners use.
 ///
-/// Where all targets are started here and are Tandem or Nacos 1.x, the nodes of each share a MariaDB. Exits with 1 when
-/// a listener is not told, when nodes disagree after writes from everywhere, or when another node of a mixed cluster is
-/// slower than the official ones. `bench load --kind publish,read` measures throughput.
+/// If the harness starts all targets, and all of them are Tandem or Nacos 1.x, the nodes of each target share a
+/// MariaDB database. To measure throughput, use `tandem bench load --kind publish,read`.
+///
+/// Exits with 1 if a listener is not notified, if the nodes disagree after concurrent writes on all nodes, or if
+/// another node of a mixed cluster is slower than its Nacos nodes.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ConfigArgs {
     /// Clusters to measure
     #[arg(value_name = "TARGET", default_values = ["2xnacos+tandem", "3xtandem"], value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
-    /// Publications at each node
+    /// Number of publishes on each node
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     samples: u32,
-    /// Rounds that the publications are spread over; a ratio needs three
+    /// Number of rounds over which the publishes are spread. A ratio needs at least three
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
     rounds: u32,
-    /// Also have so many listeners wait at each target, spread over its nodes
+    /// Also measure with this many waiting listeners on each target, spread over its nodes
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=12_000))]
     listeners: u32,
     #[command(flatten)]
@@ -88,12 +91,12 @@ fn broken(results: &Results, target: &Target) -> Vec<String> {
     };
     let mut broken = Vec::new();
     if rows_of(notify::NAME).next().is_none() || rows_of(converge::ABOUT.name).next().is_none() {
-        broken.push("every listener is told, and all nodes agree".to_owned());
+        broken.push("a listener was not notified, or the nodes disagree".to_owned());
     }
     let direction = |row: &Measurement| row.variant.get("direction").cloned();
     if let Some(official) = rows_of(notify::NAME).find(|row| direction(row).as_deref() == Some(AMONG_OFFICIAL)) {
         let slower = rows_of(notify::NAME).filter(|row| row.p50 > official.p50).filter_map(direction);
-        broken.extend(slower.map(|it| format!("{it} no slower than official nodes (p50 {:.1} ms)", official.p50)));
+        broken.extend(slower.map(|it| format!("{it} is slower than between Nacos nodes (p50 {:.1} ms)", official.p50)));
     }
     broken
 }

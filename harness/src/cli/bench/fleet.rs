@@ -16,32 +16,33 @@ use crate::cli::access_args::ProtocolName;
 use crate::cli::measure::{MeasureArgs, Measuring};
 use crate::cli::time::duration;
 
-/// Measure CPU time, memory, pushes and staleness while a fleet of gRPC applications starts, rests, sees a rolling
-/// deployment and a changed configuration, and loses a node.
+/// Measure CPU time, memory, pushes and staleness for a fleet of simulated gRPC applications.
 ///
-/// Each round starts its targets anew. Exits with 1 when an application does not end a phase with the right lists.
+/// The applications start, stay idle, go through a rolling deployment and a configuration change, and then lose a
+/// node. Each round restarts the targets. Exits with 1 if an application has a wrong instance list at the end of a
+/// phase.
 #[derive(Debug, Args)]
 #[command(mut_arg("targets", |it| it.default_values(["tandem", "rnacos", "nacos@2.3.2"])))]
 pub(in crate::cli) struct FleetArgs {
-    /// Applications, each with two connections, an instance and a listener
+    /// Number of applications. Each has two connections, an instance and a listener
     #[arg(long, default_value_t = 2000, value_parser = value_parser!(u16).range(1..=i64::from(APPLICATIONS_MAX)))]
     applications: u16,
-    /// Applications that form a service
+    /// Applications per service
     #[arg(long, default_value_t = 20, value_parser = value_parser!(u16).range(1..=i64::from(INSTANCES_MAX)))]
     per_service: u16,
-    /// Services that each application subscribes to; one of them is shared by all
+    /// Services that each application subscribes to, including one service that all applications share
     #[arg(long, default_value_t = 10, value_parser = value_parser!(u16).range(1..=i64::from(SUBSCRIPTIONS_MAX)))]
     subscriptions: u16,
     /// Instances of the shared service, which the deployment replaces
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u16).range(1..=i64::from(INSTANCES_MAX)))]
     instances: u16,
-    /// Time between two replaced instances
+    /// Time between two instance replacements
     #[arg(long, value_name = "TIME", default_value = "50ms", value_parser = duration)]
     pace: Duration,
-    /// Length of the rest, in which nothing changes
+    /// Length of the idle phase, in which nothing changes
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
     duration: Duration,
-    /// Rounds, in which the targets alternate; a ratio needs three
+    /// Number of rounds, in which the targets alternate. A ratio needs at least three
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u32).range(1..=1000))]
     rounds: u32,
     #[command(flatten)]
@@ -52,7 +53,7 @@ pub(in crate::cli) struct FleetArgs {
 
 pub(super) async fn run(mut args: FleetArgs) -> anyhow::Result<ExitCode> {
     let protocol = *args.measure.run.protocol.get_or_insert(ProtocolName::Grpc);
-    ensure!(protocol == ProtocolName::Grpc, "bench fleet speaks only gRPC");
+    ensure!(protocol == ProtocolName::Grpc, "bench fleet supports only gRPC; remove --protocol");
     let mut plan = FleetPlan::default();
     plan.applications = args.applications;
     plan.service_size = args.per_service;
@@ -60,7 +61,7 @@ pub(super) async fn run(mut args: FleetArgs) -> anyhow::Result<ExitCode> {
     plan.instances = args.instances;
     plan.pace = args.pace;
     plan.rest = args.duration;
-    ensure!(plan.is_within_limits(), "the times of bench fleet are at most {} s", TIME_MAX.as_secs());
+    ensure!(plan.is_within_limits(), "--pace and --duration must be at most {} s", TIME_MAX.as_secs());
     let fleet = Fleet(plan);
     let limit = fleet.limit();
     let profile = Profile::alone("fleet", args.rounds as usize, Planned::new(fleet, limit));

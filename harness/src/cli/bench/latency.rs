@@ -16,10 +16,11 @@ const BURST_LIMIT: Duration = Duration::from_secs(120);
 /// Instances of a burst that form a service.
 const BURST_PER_SERVICE: usize = 10;
 
-/// Measure how long a registration takes until every node shows it. Flags add further kinds of change.
+/// Measure sync latency: the time from sending a registration until every node lists the instance. Flags add further
+/// measurements.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct LatencyArgs {
-    /// Also measure until subscribers at every node have the push
+    /// Also measure push latency: the time until subscribers on every node are notified
     #[arg(long)]
     push: bool,
     /// Also measure deregistrations
@@ -28,13 +29,13 @@ pub(in crate::cli) struct LatencyArgs {
     /// Also measure registrations of persistent instances
     #[arg(long)]
     persistent: bool,
-    /// Also register so many instances at once, in each round
+    /// Also measure burst convergence, by registering this many instances at once in each round
     #[arg(long, value_name = "INSTANCES", value_parser = value_parser!(u32).range(1..=100_000))]
     burst: Option<u32>,
-    /// Single changes of each kind at each target
+    /// Number of samples for each kind of change on each target
     #[arg(long, default_value_t = 60, value_parser = value_parser!(u32).range(1..=100_000))]
     samples: u32,
-    /// Rounds that the samples are spread over; a ratio needs three
+    /// Number of rounds over which the samples are spread. A ratio needs at least three
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..=1000))]
     rounds: u32,
     #[command(flatten)]

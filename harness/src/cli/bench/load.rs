@@ -17,28 +17,30 @@ use crate::cli::time::duration;
 /// Time for set-up and clean-up in a round.
 const SET_UP: Duration = Duration::from_secs(90);
 
-/// Measure latency at a fixed rate (open loop), then the highest rate and the CPU time for it.
+/// Measure latency at a fixed request rate (open loop), and then the highest throughput and its CPU time.
 ///
-/// In every round, each kind of load begins with a warm-up at full speed, and gets a ratio only if its rate became steady. --max-rate
-/// leaves out everything at full speed. Over gRPC a heartbeat has a constant response, so its cost is the floor for the other kinds.
+/// In every round, each kind of load begins with a warm-up at full speed. A ratio is reported only if the throughput
+/// became steady during the warm-up. With --max-rate, everything that runs at full speed is skipped. Over gRPC, a
+/// heartbeat has a constant response, so its cost is the lower bound for the other kinds.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct LoadArgs {
     /// Kinds of request, separated by commas
     #[arg(long = "kind", value_enum, value_delimiter = ',', default_values_t = [Calls::Register, Calls::Beat, Calls::Query])]
     kinds: Vec<Calls>,
-    /// Requests per second of the open loop; 0 leaves it out
+    /// Requests per second in the fixed-rate phase. 0 skips that phase
     #[arg(long, default_value_t = REGISTER_RATE, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     rate: u32,
-    /// Connections over all nodes
+    /// Total number of connections to all nodes
     #[arg(long, hide_short_help = true, default_value_t = LOAD_CONNECTIONS as u32, value_parser = clap::value_parser!(u32).range(1..=4096))]
     connections: u32,
-    /// Length of the open loop in each round; the load at full speed takes half as long, or with --rate 0 as long
+    /// Length of the fixed-rate phase in each round. The full-speed phase takes half as long, or equally long with
+    /// --rate 0
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
     duration: Duration,
-    /// Longest warm-up; it ends when the rate is steady [default: 1m]
+    /// Time limit of the warm-up, which ends earlier when the throughput is steady [default: 1m]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     warm_up: Option<Duration>,
-    /// Rounds; a ratio needs three
+    /// Number of rounds. A ratio needs at least three
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
     rounds: u32,
     #[command(flatten)]
@@ -50,11 +52,11 @@ pub(in crate::cli) struct LoadArgs {
 /// Flags that move the generator into pods.
 #[derive(Debug, Args)]
 pub(super) struct WorkerArgs {
-    /// Generate the load in this many pods, as an Indexed Job; bench load then leaves out the rate that the target reaches
+    /// Generate the load in this many pods, as an Indexed Job. bench load then skips the full-speed phase
     #[arg(long, help_heading = "Kubernetes", hide_short_help = true, value_name = "N", requires_all = ["kube_context", "worker_image"], conflicts_with = "cacert",
         value_parser = clap::value_parser!(u32).range(1..=WORKERS_MAX as i64))]
     workers: Option<u32>,
-    /// Image of the workers, with this version of tandem in its PATH
+    /// Image for the worker pods. It must have this version of tandem in its PATH
     #[arg(long, help_heading = "Kubernetes", hide_short_help = true, value_name = "IMAGE", value_parser = image, requires = "workers")]
     worker_image: Option<String>,
 }
@@ -70,11 +72,11 @@ impl WorkerArgs {
 
 pub(super) async fn run(args: LoadArgs) -> anyhow::Result<ExitCode> {
     let has_enough_connections = args.workers.workers.is_none_or(|workers| workers <= args.connections);
-    ensure!(has_enough_connections, "each of the --workers needs one of the --connections");
+    ensure!(has_enough_connections, "every worker needs a connection, so --connections must be at least --workers");
     let has_open_loop = args.rate > 0;
     ensure!(
         has_open_loop || args.workers.workers.is_none(),
-        "--workers send only the open loop, which --rate 0 leaves out"
+        "--workers send only the fixed-rate load, which --rate 0 turns off"
     );
     let plan = LoadPlan {
         rate: args.rate,
@@ -89,9 +91,9 @@ pub(super) async fn run(args: LoadArgs) -> anyhow::Result<ExitCode> {
         Measuring::of_profile(args.measure, Profile::of("load", args.rounds as usize, experiments)).await?;
     args.workers.apply(&mut measuring.parts.options);
     if let Some(rate_max) = measuring.parts.options.access.rate_max {
-        ensure!(has_open_loop, "--rate 0 leaves only the load at full speed, which --max-rate {rate_max} forbids");
-        ensure!(args.warm_up.is_none(), "--warm-up sends requests at full speed, which --max-rate {rate_max} forbids");
-        ensure!(args.rate <= rate_max, "--rate {} is above --max-rate {rate_max}", args.rate);
+        ensure!(has_open_loop, "--rate 0 leaves only the full-speed phase, which --max-rate {rate_max} does not allow");
+        ensure!(args.warm_up.is_none(), "--warm-up sends requests at full speed, which --max-rate {rate_max} does not allow");
+        ensure!(args.rate <= rate_max, "--rate {} is above --max-rate {rate_max}; lower the rate or raise the limit", args.rate);
     }
     measuring.measure(|_| true).await
 }

@@ -17,34 +17,35 @@ use crate::cli::time::duration;
 /// Longest time for a round at a target, besides its warm-ups and the requests themselves.
 const SET_UP: Duration = Duration::from_secs(3600);
 
-/// Measure the CPU time of every kind of request, through each interface, with small and large data.
+/// Measure the CPU time of every kind of request, through each API, with small and large data.
 ///
-/// The table begins with the request at which the first target is furthest behind. The suffixes /logins and /database of
-/// a target start it with authentication and with MariaDB.
+/// The table begins with the request for which the first target is furthest behind. Add /logins to a target to start
+/// it with authentication enabled, and /database to start it with MariaDB.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct RequestsArgs {
     /// Clusters to start and measure
     #[arg(value_name = "TARGET", default_values = ["tandem", "tandem/logins", "rnacos", "nacos"], value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
-    /// Only requests whose name has one of these texts, such as "search,read 2 kB by gRPC"
+    /// Measure only requests whose name contains one of these texts, such as "search,read 2 kB by gRPC"
     #[arg(long = "kind", value_name = "TEXT", value_delimiter = ',')]
     kinds: Vec<String>,
-    /// Number of services, and of configurations; pages are also measured among a tenth of them
+    /// Number of services, and also of configurations. Paged lists are also measured with a tenth of that number
     #[arg(long, default_value_t = 20_000, value_parser = clap::value_parser!(u32).range(1000..=200_000))]
     services: u32,
-    /// Connections over all nodes
+    /// Total number of connections to all nodes
     #[arg(long, hide_short_help = true, default_value_t = LOAD_CONNECTIONS as u32, value_parser = clap::value_parser!(u32).range(1..=4096))]
     connections: u32,
-    /// How long each request is sent in each round
+    /// Measurement time for each request in each round
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration)]
     duration: Duration,
-    /// Longest warm-up of each request in each round; it ends when the rate is steady [default: 1m]
+    /// Time limit of each request's warm-up in each round. The warm-up ends earlier when the throughput is steady
+    /// [default: 1m]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     warm_up: Option<Duration>,
-    /// Rounds, in which the targets alternate; a ratio needs three
+    /// Number of rounds, in which the targets alternate. A ratio needs at least three
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1000))]
     rounds: u32,
-    /// Exit with 1 when a target lacks a request, a response lacks its entries, or a request fails
+    /// Exit with 1 if a target does not support a request, a response lacks expected entries, or a request fails
     #[arg(long, hide_short_help = true)]
     strict: bool,
     #[command(flatten)]
@@ -53,12 +54,13 @@ pub(in crate::cli) struct RequestsArgs {
 
 pub(super) async fn run(args: RequestsArgs) -> anyhow::Result<ExitCode> {
     for target in &args.targets {
-        ensure!(target.urls().is_none(), "{target} runs already, so its CPU time is not known; try tandem bench load");
+        ensure!(target.urls().is_none(), "cannot measure the CPU time of {target}, because the harness did not start it; try tandem bench load");
     }
     let is_here = args.run.launch_options().kubernetes.is_none();
     ensure!(
         is_here,
-        "the CPU time of pods is not known, so bench requests takes no --kube-context; try tandem bench load"
+        "bench requests does not support --kube-context, because it cannot measure the CPU time of pods; try tandem \
+         bench load"
     );
     let load = LoadPlan {
         rate: 0,

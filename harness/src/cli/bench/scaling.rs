@@ -22,29 +22,30 @@ const WARM_UP: Duration = Duration::from_secs(20);
 /// Longest time for a curve at a target. It ends before the size that would take longer.
 const CURVE_LIMIT: Duration = Duration::from_secs(1200);
 
-/// Measure how latency, CPU time and memory grow with instances per service, with services, and with nodes.
+/// Measure how latency, CPU time and memory grow with the number of instances per service, of services, and of nodes.
 ///
-/// Registrations, heartbeats and list queries are measured for each size. Every curve has a start of the cluster to
-/// itself. Name clusters of one kind with different numbers of nodes to see the growth over nodes. The default protocol
-/// is v1, because gRPC needs a connection for each instance of a service.
+/// Registrations, heartbeats and list queries are measured for each size. The cluster is restarted for every curve. To
+/// see the growth with the number of nodes, specify clusters of one kind with different sizes. The default protocol is
+/// v1, because gRPC needs a separate connection for each instance of a service.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ScalingArgs {
     /// Clusters to measure
     #[arg(value_name = "TARGET", default_values = ["tandem", "3xtandem", "5xtandem"], value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
-    /// Highest number of instances per service; 1, 10, 100 and so on are measured
+    /// Highest number of instances per service. The sizes 1, 10, 100 and so on are measured
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     instances: u32,
-    /// Highest number of services; 1, 10, 100 and so on are measured
+    /// Highest number of services. The sizes 1, 10, 100 and so on are measured
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     services: u32,
     /// Requests per second while latency is measured
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
-    /// How long latency is measured for each kind of request and size; the load at full speed takes half as long
+    /// Time for which latency is measured, for each kind of request and size. The full-speed phase takes half as long
     #[arg(long, value_name = "TIME", default_value = "4s", value_parser = duration)]
     duration: Duration,
-    /// Give each node its own network namespace, and also count the bytes between nodes. Latency includes this network
+    /// Run each node in its own network namespace, and also count the bytes between nodes. Latencies then include this
+    /// virtual network
     #[arg(long)]
     pub(super) own_network: bool,
     #[command(flatten)]
@@ -68,7 +69,7 @@ pub(super) async fn run(mut args: ScalingArgs) -> anyhow::Result<ExitCode> {
         return Measuring::of_profile(measure, profile).await?.measure(|_| true).await;
     }
     if let Some(target) = measure.targets.iter().find(|it| !it.is_of_processes()) {
-        bail!("{target} is not made of processes of this machine, so it cannot have a network of its own");
+        bail!("--own-network needs nodes that run as local processes, and the nodes of {target} do not");
     }
     network::check().map_err(|why| anyhow!(why))?;
     network::inside(move |side| async move {

@@ -27,32 +27,33 @@ use crate::run::stop::unless_stopped;
 
 #[derive(Debug, Args)]
 pub(super) struct CasesArgs {
-    /// Servers to judge, such as nacos@3.1.0 or mine=http://host:8848, and files with cases of your own [default: tandem]
+    /// Servers to test, such as nacos@3.1.0 or mine=http://host:8848, and files with your own cases [default: tandem]
     #[arg(value_name = "TARGET|FILE.toml", value_parser = word)]
     words: Vec<Word>,
-    /// Compare with Nacos 1.4.1, 2.3.2 or 3.1.0 [default: the nearest to a running server, else 2.3.2]
+    /// Nacos version to compare with: 1.4.1, 2.3.2 or 3.1.0 [default: the version closest to a running server,
+    /// otherwise 2.3.2]
     #[arg(long = "as", value_name = "VERSION")]
     version: Option<String>,
-    /// Compare with the recordings, without starting real Nacos
+    /// Compare with the recorded responses, and do not start Nacos
     #[arg(long)]
     pub(super) recordings_only: bool,
-    /// Differences that count
+    /// Strictness of the comparison
     #[arg(long, value_enum, default_value_t)]
     pub(super) level: Level,
-    /// Judge only areas with this text in their name; several separated by commas
+    /// Test only areas whose name contains one of these texts, separated by commas
     #[arg(long = "area", value_name = "AREA", value_delimiter = ',')]
     areas: Vec<String>,
-    /// Send only the cases with these ids and what they need, and print each with its script
+    /// Send only the cases with these IDs and their prerequisites, and print each case with a script that reproduces it
     #[arg(long = "case", value_name = "ID", value_delimiter = ',', conflicts_with = "areas")]
     pub(super) cases: Vec<String>,
-    /// One server, a cluster of three, or both
+    /// Test a standalone node, a cluster of three nodes, or both
     #[arg(long, value_enum, default_value_t = Shape::Standalone, hide_short_help = true)]
     topology: Shape,
-    /// Send every case to a running server that holds data. Cases then overwrite data of the same names, change
-    /// switches for minutes, and may copy configurations into the report
+    /// Send every case, even to a running server that has data. The cases then overwrite data with the same names,
+    /// change switches for several minutes, and may copy configurations into the report
     #[arg(long, hide_short_help = true)]
     all_cases: bool,
-    /// Folder with cases and recordings [default: compat, or the copy in this program]
+    /// Directory with cases and recordings [default: compat, or the copy built into this program]
     #[arg(long, value_name = "DIR", hide = true)]
     compat: Option<PathBuf>,
     #[command(flatten)]
@@ -86,9 +87,9 @@ fn word(text: &str) -> Result<Word, String> {
 /// Shape of the judged cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Shape {
-    /// One server
+    /// A standalone node
     Standalone,
-    /// Three servers; requests go to the first
+    /// A cluster of three nodes. Requests go to the first node
     Cluster,
     /// Both, one after the other
     All,
@@ -139,7 +140,7 @@ pub(super) async fn run(args: CasesArgs) -> Result<ExitCode> {
     if !files.is_empty() {
         ensure!(
             args.areas.is_empty() && args.topology == Shape::Standalone,
-            "a file takes neither --area nor --topology"
+            "--area and --topology cannot be used with a file of cases"
         );
         let session = OwnSession {
             files: &files,
@@ -185,7 +186,7 @@ pub(super) async fn run(args: CasesArgs) -> Result<ExitCode> {
     let mut verdicts = hosts.guard(if args.all_cases { AtUsed::All } else { AtUsed::Confined }, send).await?;
     verdicts.conformance.retain(|case| args.asks_for(case));
     if let Some(skipped) = verdicts.skipped.first().filter(|_| is_reference_required() && !args.recordings_only) {
-        bail!("real Nacos is required and {} was not judged beside it", skipped.what);
+        bail!("a running Nacos reference is required, but this part was skipped: {}", skipped.what);
     }
     let panels = if args.cases.is_empty() { Panels::None } else { Panels::All };
     let showing = Showing { panels, can_repeat: args.cases.is_empty() };
@@ -235,9 +236,9 @@ fn check_area(wanted: &str, areas: &BTreeSet<&str>) -> Result<()> {
         return Ok(());
     }
     match typos::nearest(wanted, areas.iter().copied()) {
-        Some(area) => bail!("no area has {wanted:?} in its name; did you mean {area:?}?"),
+        Some(area) => bail!("no area name contains {wanted:?}; did you mean {area:?}?"),
         None => {
-            bail!("no area has {wanted:?} in its name; there are {}", Vec::from_iter(areas.iter().copied()).join(", "))
+            bail!("no area name contains {wanted:?}; the areas are {}", Vec::from_iter(areas.iter().copied()).join(", "))
         }
     }
 }

@@ -15,18 +15,20 @@ use crate::cli::LaunchArgs;
 use crate::compat;
 use crate::run::stop::unless_stopped;
 
-/// Run one script on each official SDK at every target, and compare what the SDKs see.
+/// Run the same test script with each official SDK against every target, and compare what the SDKs observe.
 ///
-/// The script uses names of its own, and changes no switch. Each SDK needs its toolchain; `tandem doctor` lists them.
+/// The script uses unique names for its data, and changes no switches. Each SDK needs its toolchain; `tandem doctor`
+/// shows which toolchains are installed.
 #[derive(Debug, Args)]
 pub(super) struct ClientsArgs {
-    /// Servers or clusters to judge, such as 2xnacos+tandem or http://host:8848
+    /// Servers or clusters to test, such as 2xnacos+tandem or http://host:8848
     #[arg(value_name = "TARGET", default_value = "tandem", value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
-    /// SDKs, separated by commas. java, go, python and node speak HTTP, and java2, java3, go2 and python3 gRPC [default: all]
+    /// SDKs to run, separated by commas. java, go, python and node use HTTP. java2, java3, go2 and python3 use gRPC
+    /// [default: all]
     #[arg(long = "sdk", value_name = "SDK", value_enum, value_delimiter = ',', hide_possible_values = true)]
     sdks: Vec<Sdk>,
-    /// Start the servers with authentication, so that the SDKs log in
+    /// Start the servers with authentication enabled, so that the SDKs log in
     #[arg(long)]
     auth: bool,
     #[command(flatten)]
@@ -39,7 +41,7 @@ pub(super) async fn run(args: ClientsArgs) -> Result<ExitCode> {
     require_plain(&args.targets)?;
     args.launch.check(&args.targets, false)?;
     let starts_all = args.targets.iter().all(|target| target.urls().is_none());
-    ensure!(!args.auth || starts_all, "--auth is for servers that the harness starts, not for a running one");
+    ensure!(!args.auth || starts_all, "--auth is for servers that the harness starts, and not for a running server");
     let mut sdks = if args.sdks.is_empty() { <Sdk as clap::ValueEnum>::value_variants().to_vec() } else { args.sdks };
     sdks.sort_unstable();
     sdks.dedup();

@@ -31,7 +31,7 @@ pub enum AtUsed {
 /// For such a server.
 pub fn require_plain(targets: &[TargetSpec]) -> Result<()> {
     let is_http = targets.iter().filter_map(TargetSpec::urls).flatten().all(|url| url.starts_with("http:"));
-    ensure!(is_http && !has_user_in_url(), "this command needs a server with plain HTTP and no authentication");
+    ensure!(is_http && !has_user_in_url(), "this command supports only servers with plain HTTP and without authentication");
     Ok(())
 }
 
@@ -86,10 +86,10 @@ async fn begin(hosts: Hosts<'_>, at_used: AtUsed, visits: &mut Vec<(String, Visi
         let visit = Visit::begin(&launch(target, options).await?.nodes, &cases).await?;
         let (found, left_out) = (visit.found(), visit.withheld(if only.is_empty() { &cases } else { &chosen }));
         visits.push((target.to_string(), visit));
-        let counted = (found > 0).then(|| format!("{target} holds {found} services, configurations and namespaces"));
+        let counted = (found > 0).then(|| format!("{target} has {found} services, configurations and namespaces"));
         let Some(holds) = counted.or(sign).filter(|_| at_used != AtUsed::All) else { continue };
-        ensure!(at_used == AtUsed::Confined, "{holds}, and this run would disturb its users; --all-cases allows it");
-        options.progress.line(&format!("{holds}, so it gets only the cases that concern their own data"));
+        ensure!(at_used == AtUsed::Confined, "{holds}, and this run would disturb its users; add --all-cases to run it anyway");
+        options.progress.line(&format!("{holds}, so the harness sends only cases that touch nothing but their own data"));
         withheld.insert(target.to_string(), left_out);
     }
     Ok(withheld)

@@ -26,30 +26,32 @@ use crate::{compat, say};
 /// Characters of a body that are printed.
 const BODY_CHARS: usize = 600;
 
-/// Send generated sequences of requests to a server and to real Nacos, and shrink each difference to the shortest sequence.
+/// Send randomly generated request sequences to a server and to Nacos, and reduce each difference to the shortest
+/// sequence that shows it.
 ///
-/// As 2.3.2, they are calls of gRPC and HTTP clients, and changes by an operator.
+/// With --as 2.3.2, the sequences contain requests of gRPC clients and HTTP clients, and changes by an operator.
 #[derive(Debug, Args)]
 pub(super) struct RandomArgs {
-    /// Servers to judge, such as tandem or http://host:8848
+    /// Servers to test, such as tandem or http://host:8848
     #[arg(value_name = "TARGET", default_value = "tandem", value_parser = TargetSpec::of_user)]
     targets: Vec<TargetSpec>,
-    /// Requests to generate
+    /// Number of requests to generate
     #[arg(long, default_value_t = 10_000, value_parser = value_parser!(u64).range(1..=10_000_000))]
     samples: u64,
-    /// Compare with Nacos 1.4.1 or 2.3.2 [default: the nearest to a running server, else 2.3.2]
+    /// Nacos version to compare with: 1.4.1 or 2.3.2 [default: the version closest to a running server, otherwise
+    /// 2.3.2]
     #[arg(long = "as", value_name = "VERSION")]
     version: Option<String>,
-    /// The same seed makes the same sequences [default: a new one]
+    /// Random seed. The same seed generates the same sequences [default: a new seed]
     #[arg(long)]
     seed: Option<u64>,
-    /// Write every request in the usual way, instead of one chosen at random
+    /// Encode every request in the usual way, instead of choosing an encoding at random
     #[arg(long)]
     plain: bool,
-    /// Send them also to a running server that holds data
+    /// Send the requests even to a running server that has data
     #[arg(long, hide_short_help = true)]
     all_cases: bool,
-    /// Folder for the results [default: tandem-results/ID]
+    /// Directory for the results [default: tandem-results/ID]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Print the verdicts as JSON on standard output
@@ -65,7 +67,7 @@ pub(super) async fn run(args: RandomArgs) -> Result<ExitCode> {
     let kinds = subjects(&args.targets)?;
     let mut launch = args.launch.options();
     let version = reference_version(args.version.as_deref(), &args.targets, &launch).await?;
-    ensure!(!version.starts_with("3."), "generated sequences are for --as 1.4.1 and --as 2.3.2");
+    ensure!(!version.starts_with("3."), "generated sequences support only --as 1.4.1 and --as 2.3.2");
     if !is_first_generation(&version) {
         // Otherwise, every call would have to wait for this delay until queries show it.
         launch.properties.entry(PUSH_DELAY.to_owned()).or_insert_with(|| "0".to_owned());
@@ -102,7 +104,7 @@ pub(super) async fn run(args: RandomArgs) -> Result<ExitCode> {
         results.skipped.iter().for_each(|skipped| say!("skipped: {}: {}", skipped.what, skipped.reason));
         say!("{}", run.place());
     }
-    ensure!(results.skipped.is_empty(), "not every server was judged: {}", run.record.reasons());
+    ensure!(results.skipped.is_empty(), "some servers were not tested: {}", run.record.reasons());
     Ok(pass_if(results.random.iter().all(|random| random.differing == 0 && random.errors.is_empty())))
 }
 
@@ -117,11 +119,11 @@ async fn play(
     let is_of_nacos_1 = is_first_generation(version);
     let subject = start(kind, launch).await?;
     if is_of_nacos_1 && let Err(error) = sequences::check(&subject).await {
-        record.skip(&format!("generated sequences at {kind}"), &format!("{error:#}"));
+        record.skip(&format!("generated sequences on {kind}"), &format!("{error:#}"));
         return subject.shutdown().await;
     }
     let reference = start(&Kind::Nacos(Some(version.to_owned())), launch).await;
-    let reference = reference.context("generated sequences need real Nacos beside the target")?;
+    let reference = reference.context("generated sequences need a running Nacos reference")?;
     record.target(&reference);
     record.target(&subject);
     let random = if is_of_nacos_1 {
@@ -152,10 +154,10 @@ fn print(random: &Random) {
             say!("  {}: {} {}", random.target, observed.status, body(&observed.body));
         }
         if let Some(file) = &difference.case_file {
-            say!("  keep it, in a checkout: cargo lab keep {file}");
+            say!("  to add it to the cases, run this in a checkout: cargo lab keep {file}");
         }
     }
-    for line in random.unrepeated.iter().map(|it| format!("seen once, not again: {it}")).chain(random.errors.clone()) {
+    for line in random.unrepeated.iter().map(|it| format!("seen once, but not reproducible: {it}")).chain(random.errors.clone()) {
         say!("{line}");
     }
     say!("{}", report::random_text(random));

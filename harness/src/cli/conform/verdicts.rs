@@ -53,7 +53,7 @@ pub fn finish(mut run: Run, verdicts: Verdicts, output: &OutputArgs, showing: &S
         say!("{}", run.place());
         if let Some(case) = difference.filter(|_| showing.can_repeat) {
             let line = Repeat::of_this_run().without_option("--area").without_option("--case");
-            say!("repeat the first difference: {}", line.with(&["--case", case.case_id()]));
+            say!("To reproduce the first difference: {}", line.with(&["--case", case.case_id()]));
         }
     }
     match examination.outcome(u64::from(difference.is_some())) {

@@ -44,12 +44,12 @@ impl FleetWorkers {
     /// When a worker does not get ready.
     pub async fn start(commands: Vec<Command>, nodes: &[Node], plan: &FleetPlan) -> Result<Self> {
         let workers = u16::try_from(commands.len())?;
-        let access = &nodes.first().context("a cluster without nodes")?.access;
+        let access = &nodes.first().context("the cluster has no nodes")?.access;
         let prepare = async |(worker, command)| {
             let addresses = nodes.iter().map(|it| it.address.clone()).collect();
             let order = FleetOrder { plan: plan.clone(), addresses, access: access.as_ref().into(), worker, workers };
             let prepared = Worker::prepare(command, &order).await;
-            prepared.with_context(|| format!("worker {worker} of {workers} did not get ready"))
+            prepared.with_context(|| format!("worker {worker} of {workers} did not become ready"))
         };
         Ok(Self { plan: plan.clone(), workers: try_join_all((0..).zip(commands).map(&prepare)).await? })
     }
@@ -78,13 +78,13 @@ pub(super) async fn work(
     ended: &CancellationToken,
 ) -> Result<()> {
     let FleetOrder { plan, addresses, access, worker, workers } = order;
-    ensure!(plan.is_within_limits() && worker < workers && !addresses.is_empty(), "the order is beyond its limits");
+    ensure!(plan.is_within_limits() && worker < workers && !addresses.is_empty(), "the worker's task exceeds the allowed limits");
     bulk::allow_connections(plan.connections().div_ceil(workers.into())).map_err(anyhow::Error::msg)?;
     let access = Arc::new(access.shared_by(workers.into()));
     let mut applications = Applications::new(plan, addresses, access, (worker, workers));
     say(&Report::Ready)?;
     while let Some(line) = lines.recv().await {
-        let phase = serde_json::from_str(&line).context("the phase is not one of this version of tandem")?;
+        let phase = serde_json::from_str(&line).context("this version of tandem does not know the phase; use the same version in the worker image")?;
         let Some(tally) = ended.run_until_cancelled(applications.run(phase)).await else { break };
         say(&Report::Phase(tally?))?;
     }

@@ -42,11 +42,11 @@ impl Order {
     pub(super) fn check(&self) -> Result<()> {
         let Slice { rate, duration, worker, workers, .. } = self.slice;
         ensure!((1..=RATE_MAX).contains(&rate), "the rate must be from 1 to {RATE_MAX}");
-        ensure!(duration.as_secs() <= SECONDS_MAX, "a schedule lasts at most {SECONDS_MAX} s");
+        ensure!(duration.as_secs() <= SECONDS_MAX, "a schedule can last at most {SECONDS_MAX} s");
         ensure!(worker < workers && workers <= CONNECTIONS_MAX, "there is no worker {worker} of {workers}");
         ensure!(
             (1..=CONNECTIONS_MAX).contains(&self.connections.len()),
-            "a worker has 1 to {CONNECTIONS_MAX} connections"
+            "a worker needs 1 to {CONNECTIONS_MAX} connections"
         );
         ensure!(!self.calls.is_empty(), "the schedule has no requests");
         Ok(())

@@ -73,7 +73,7 @@ pub async fn drive(
 ) -> Result<OpenLoopDone> {
     let workers = commands.len();
     ensure!((1..=connections).contains(&workers), "{connections} connections are too few for {workers} workers");
-    let access = &nodes.first().context("a cluster without nodes")?.access;
+    let access = &nodes.first().context("the cluster has no nodes")?.access;
     let addresses: Vec<String> = nodes.iter().cycle().take(connections).map(|it| it.address.clone()).collect();
     let prepare = async |(worker, command)| {
         let order = Order {
@@ -84,7 +84,7 @@ pub async fn drive(
         };
         Worker::prepare(command, &order)
             .await
-            .with_context(|| format!("worker {worker} of {workers} did not get ready"))
+            .with_context(|| format!("worker {worker} of {workers} did not become ready"))
     };
     let mut ready = try_join_all(commands.into_iter().enumerate().map(&prepare)).await?;
     let reports = join_all(ready.iter_mut().map(|it| it.exchange(GO, schedule.duration + REPORT_LIMIT))).await;
@@ -115,7 +115,7 @@ struct Worker {
 impl Worker {
     async fn prepare(mut command: Command, order: &impl Serialize) -> Result<Self> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
-        let mut child = command.spawn().context("its command cannot be started")?;
+        let mut child = command.spawn().context("cannot start the worker's command")?;
         let (input, output) = child.stdin.take().zip(child.stdout.take()).context("its command has no pipes")?;
         let mut worker = Self { child, input, output: BufReader::new(output) };
         let order = serde_json::to_string(order)?;
@@ -136,7 +136,7 @@ impl Worker {
         if read.is_err() || !reply.ends_with('\n') {
             bail!("it ended without a report{}", self.complaint().await);
         }
-        match serde_json::from_str(&reply).context("its report is not one of this version of tandem")? {
+        match serde_json::from_str(&reply).context("cannot parse the worker's report; use the same version of tandem in the worker image")? {
             Report::Failed(why) => bail!(excerpt(&why)),
             report => Ok(report),
         }

@@ -39,8 +39,8 @@ pub async fn serve() -> Result<()> {
 }
 
 async fn work(lines: &mut mpsc::Receiver<String>, ended: &CancellationToken) -> Result<()> {
-    let line = lines.recv().await.context("no order arrived")?;
-    match serde_json::from_str(&line).context("the order is not one of this version of tandem")? {
+    let line = lines.recv().await.context("the worker received no task")?;
+    match serde_json::from_str(&line).context("cannot parse the task; use the same version of tandem in the worker image")? {
         AnyOrder::Load(order) => say(&Report::Done(Box::new(load(order, lines, ended).await?))),
         AnyOrder::Fleet(order) => fleet::work(order, lines, ended).await,
     }
@@ -62,7 +62,7 @@ async fn load(order: Order, lines: &mut mpsc::Receiver<String>, ended: &Cancella
         first.send(&Call::metrics(&access.api().context)?.with_any_status(), CALL_LIMIT).await?;
     }
     say(&Report::Ready)?;
-    ensure!(lines.recv().await.as_deref() == Some(GO), "the start was not given");
+    ensure!(lines.recv().await.as_deref() == Some(GO), "the worker received no start signal");
     open_loop::drive(connections, order.slice, calls, ended).await
 }
 
