@@ -128,13 +128,14 @@ impl Access {
     pub(crate) fn deny(&self, address: &str, call: &Call) {
         let namespace = self.api.naming_namespace();
         let cause = match self.user() {
-            None => "it requires authentication; name a user with --user".to_owned(),
+            None => "it requires authentication; specify a user with --user".to_owned(),
             Some(user) => format!(
-                "the user {user:?} lacks a permission in the namespace {namespace:?}; --namespace chooses another one"
+                "the user {user:?} lacks a permission in the namespace {namespace:?}; use --namespace to choose \
+                 another namespace"
             ),
         };
         let name = call.name();
-        self.end(format!("{address} answers 403 to {}: {cause}", name.split('?').next().unwrap_or_default()));
+        self.end(format!("{address} responded with 403 to {}: {cause}", name.split('?').next().unwrap_or_default()));
     }
 
     fn end(&self, reason: String) {

@@ -16,13 +16,13 @@ pub enum ClientError {
         reason: String,
     },
     /// The TLS handshake failed at an unknown issuer, so the server did not receive the request.
-    #[error("the issuer of the certificate at {address} is not trusted; name its file with --cacert")]
+    #[error("the issuer of the certificate of {address} is not trusted; pass the CA certificate with --cacert")]
     Untrusted {
         /// `host:port`.
         address: String,
     },
     /// The answer did not arrive in time. The server may have processed the request.
-    #[error("{address} did not answer {target} within {} ms", waited.as_millis())]
+    #[error("{address} did not respond to {target} within {} ms", waited.as_millis())]
     Timeout {
         /// `host:port`.
         address: String,
@@ -32,7 +32,7 @@ pub enum ClientError {
         waited: Duration,
     },
     /// The connection broke after the request was sent. The server may have processed the request.
-    #[error("the connection to {address} broke while it answered {target}: {reason}")]
+    #[error("the connection to {address} broke during the request {target}: {reason}")]
     Broken {
         /// `host:port`.
         address: String,
@@ -42,7 +42,7 @@ pub enum ClientError {
         reason: String,
     },
     /// The answer was not the expected one.
-    #[error("{address} answered {status} to {target}: {body}")]
+    #[error("{address} responded with {status} to {target}: {body}")]
     Refused {
         /// `host:port`.
         address: String,

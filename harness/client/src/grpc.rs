@@ -241,7 +241,7 @@ impl GrpcClient {
     /// `from` is the local address of a connection without TLS.
     async fn dial(address: &str, access: &Access, from: Option<IpAddr>) -> Result<Self, Status> {
         let tls = access.tls.as_ref();
-        let unusable = || Status::new(Code::InvalidArgument, format!("{address} is no address of a node"));
+        let unusable = || Status::new(Code::InvalidArgument, format!("{address} is not a valid node address"));
         let peer = access.grpc_address(address).ok_or_else(unusable)?;
         let scheme = if tls.is_some() { "https" } else { "http" };
         let endpoint = Endpoint::from_shared(format!("{scheme}://{peer}")).map_err(|_| unusable())?;
@@ -274,7 +274,7 @@ impl GrpcClient {
     async fn greet(self, answers: bool) -> Result<(Self, Stream), Status> {
         let server = self.ask(&Message::new("ServerCheckRequest", "{}")).await?;
         if server.is_refusal() {
-            return Err(Status::unavailable("the server still starts"));
+            return Err(Status::unavailable("the server is still starting"));
         }
         let server: serde_json::Value = serde_json::from_slice(&server.json).unwrap_or_default();
         let confirms = server["supportAbilityNegotiation"] == true;
@@ -334,7 +334,7 @@ impl GrpcClient {
             let codec = ProstCodec::<Payload, Payload>::default();
             grpc.unary(Request::new(question.payload(token)), path, codec).await
         };
-        let late = |_| Status::new(Code::DeadlineExceeded, format!("no answer to {}", question.kind));
+        let late = |_| Status::new(Code::DeadlineExceeded, format!("no response to {}", question.kind));
         Ok(Message::of(tokio::time::timeout(limit, answer).await.map_err(late)??.into_inner()))
     }
 

@@ -38,7 +38,7 @@ pub struct RaftPort {
 pub fn peer_of(address: &str) -> Result<String> {
     let (ip, port) = address.rsplit_once(':').with_context(|| format!("{address} has no port"))?;
     let port: u16 = port.parse().with_context(|| format!("{address} has no port number"))?;
-    let port = port.checked_sub(PORT_OFFSET).with_context(|| format!("{address} has no raft port below it"))?;
+    let port = port.checked_sub(PORT_OFFSET).with_context(|| format!("the port of {address} is too low to derive a Raft port from it"))?;
     Ok(format!("{ip}:{port}"))
 }
 
@@ -50,7 +50,7 @@ impl RaftPort {
     pub fn of(address: &str) -> Result<Self> {
         let peer = peer_of(address)?;
         let endpoint =
-            Endpoint::from_shared(format!("http://{peer}")).with_context(|| format!("{peer} is no address"))?;
+            Endpoint::from_shared(format!("http://{peer}")).with_context(|| format!("{peer} is not a valid address"))?;
         let channel = endpoint.connect_timeout(ASK_LIMIT).tcp_nodelay(true).connect_lazy();
         Ok(Self { peer, channel })
     }
@@ -75,7 +75,7 @@ impl RaftPort {
         };
         match tokio::time::timeout(limit, answer).await {
             Ok(answer) => answer,
-            Err(_) => Err(Status::new(Code::DeadlineExceeded, format!("no answer in {} ms", limit.as_millis()))),
+            Err(_) => Err(Status::new(Code::DeadlineExceeded, format!("no response within {} ms", limit.as_millis()))),
         }
     }
 

@@ -104,7 +104,7 @@ pub enum WireError {
         source: io::Error,
     },
     /// The time limit of [`Limits`] has passed.
-    #[error("no complete answer from {address} within {} ms", .after.as_millis())]
+    #[error("no complete response from {address} within {} ms", .after.as_millis())]
     Timeout {
         /// `host:port`.
         address: String,
@@ -120,7 +120,7 @@ pub enum WireError {
         source: io::Error,
     },
     /// The answer is not HTTP/1.x, or exceeds a limit.
-    #[error("answer of {address} is not understood: {what}")]
+    #[error("cannot parse the response of {address}: {what}")]
     Protocol {
         /// `host:port`.
         address: String,

@@ -361,13 +361,13 @@ impl Case {
         ensure!(!self.id.is_empty(), "has no id");
         let between_members =
             self.shows.is_some() || self.every.is_some() || self.wire.is_some() || !self.foreign.is_empty();
-        ensure!(!between_members, "has keys of cases between members (`cases/cluster`)");
+        ensure!(!between_members, "uses keys that are valid only in cases between members (`cases/cluster`)");
         for kept in &self.kept {
             let known = [Topology::Standalone, Topology::Cluster3].into_iter().find(|it| it.suffix() == kept.at);
             let judged = known.is_some_and(|it| self.topology.contains(&it) && self.judged(it));
             let is_version = !is_first_generation(&self.since) && GRPC_REFERENCES.contains(&kept.at.as_str());
-            ensure!(judged || is_version, "keeps a difference at `{}`, where it is not judged", kept.at);
-            ensure!(kept.between.is_empty(), "keeps a difference `between` members (`cases/cluster`)");
+            ensure!(judged || is_version, "declares an intentional difference for `{}`, where the case is not compared", kept.at);
+            ensure!(kept.between.is_empty(), "declares an intentional difference `between` members, which is valid only in `cases/cluster`");
         }
         self.check_alone()
     }
@@ -382,23 +382,23 @@ impl Case {
             ensure!(!is_described && self.headers.is_empty(), "has both `raw` and parts of a request");
             let pauses = self.raw.iter().filter_map(|step| if let Step::Pause(it) = step { Some(*it) } else { None });
             for pause in pauses {
-                ensure!(pause.is_finite() && (0.0..=60.0).contains(&pause), "pauses {pause} s");
+                ensure!(pause.is_finite() && (0.0..=60.0).contains(&pause), "pauses for {pause} s, but a pause must be 0 to 60 s");
             }
         }
         ensure!(self.raw_query.is_none() || self.params.is_empty(), "has both `params` and `raw_query`");
         ensure!(self.body.is_none() || !self.form, "has both `form` and `body`");
-        ensure!(self.wait.is_finite() && (0.0..=60.0).contains(&self.wait), "waits {} s", self.wait);
+        ensure!(self.wait.is_finite() && (0.0..=60.0).contains(&self.wait), "waits for {} s, but `wait` must be 0 to 60 s", self.wait);
         let deadline = self.deadline.unwrap_or(0.0);
-        ensure!(deadline.is_finite() && (0.0..=60.0).contains(&deadline), "has a deadline of {deadline} s");
+        ensure!(deadline.is_finite() && (0.0..=60.0).contains(&deadline), "has a deadline of {deadline} s, but `deadline` must be 0 to 60 s");
         ensure!(self.unordered.is_none() || self.reason.is_some(), "is `unordered` without a `reason`");
         ensure!(
             self.compare == Compare::All || self.reason.is_some() || self.tags.iter().any(|t| t == "jvm-text"),
             "compares only the status without a `reason` or the tag `jvm-text`"
         );
         for (index, kept) in self.kept.iter().enumerate() {
-            ensure!(kept.says_something(), "does not say what must be answered instead ({})", kept.difference);
+            ensure!(kept.says_something(), "does not specify the response that is expected instead ({})", kept.difference);
             let twice = self.kept.iter().skip(index + 1).any(|it| it.at == kept.at);
-            ensure!(!twice, "keeps two differences at `{}`", kept.at);
+            ensure!(!twice, "declares two intentional differences for `{}`", kept.at);
         }
         let rule = self.cluster.clone().unwrap_or_default();
         ensure!(rule.unordered.is_none() || rule.reason.is_some(), "is `unordered` in a cluster without a `reason`");
@@ -406,7 +406,7 @@ impl Case {
         for pattern in
             self.patterns.iter().chain(shows).chain(&self.finds).chain(self.take.values()).chain(&rule.patterns)
         {
-            regex::Regex::new(pattern).with_context(|| format!("has the pattern `{pattern}`"))?;
+            regex::Regex::new(pattern).with_context(|| format!("has the invalid pattern `{pattern}`"))?;
         }
         Ok(())
     }
@@ -436,11 +436,11 @@ impl CaseSet {
                 case.check().with_context(|| format!("{}: case {}", path.display(), case.id))?;
                 ensure!(
                     case.expect.is_none(),
-                    "{}: case {} has `expect`, and not a recording",
+                    "{}: case {} has `expect`, but this sequence uses recordings",
                     path.display(),
                     case.id
                 );
-                ensure!(seen.insert(case.id.clone()), "{}: case {} is there twice", path.display(), case.id);
+                ensure!(seen.insert(case.id.clone()), "{}: case {} is defined twice", path.display(), case.id);
                 cases.push(case);
             }
         }
@@ -478,7 +478,7 @@ pub(super) fn read_file<T: DeserializeOwned>(path: &Path) -> Result<T> {
     let read = || anyhow::Ok(Text::read(path)?.into_toml()?);
     let text = read().with_context(|| format!("cannot read {}", path.display()))?;
     let file = toml::from_str(&text).map_err(|error| anyhow::Error::msg(tandem_text::typos::with_hint(error)));
-    file.with_context(|| format!("{} is not a case file", path.display()))
+    file.with_context(|| format!("{} is not a valid case file", path.display()))
 }
 
 #[cfg(test)]

@@ -82,11 +82,11 @@ pub(super) fn withheld(cases: &[Case], taken: &BTreeSet<&str>) -> BTreeMap<Strin
         let (names, is_read) = (names(case), matches!(case.method.as_str(), "GET" | "HEAD" | "OPTIONS"));
         let reads_import = is_read && imported.contains(&case.area) && names.is_disjoint(&written);
         let reason = if !is_confined(case) {
-            "concerns more than its own data, and the server is in use; --all-cases sends it"
+            "affects more than its own data, and the server is in use; add --all-cases to send it"
         } else if names.iter().any(|it| taken.contains(it.as_str())) {
-            "names a service or configuration that the server has; --all-cases sends it"
+            "uses the name of a service or configuration that exists on the server; add --all-cases to send it"
         } else if !names.is_disjoint(&missed) || switched.contains(&case.area) || reads_import {
-            "builds on a case that was not sent, because the server is in use; --all-cases sends it"
+            "depends on a case that was not sent, because the server is in use; add --all-cases to send it"
         } else {
             written.extend(names.into_iter().filter(|_| !is_read));
             continue;

@@ -95,7 +95,7 @@ impl Difference {
         result.outcome = Outcome::Fail;
         result.tags.push(UNLISTED.to_owned());
         result.difference = Some(self.row.clone());
-        result.reason = format!("{} names this case, and the difference is gone", self.row);
+        result.reason = format!("{} lists this case, but the difference no longer occurs", self.row);
     }
 }
 

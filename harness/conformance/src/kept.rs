@@ -104,7 +104,7 @@ impl Kept {
             if expected.body.contains(&from) {
                 expected.body = expected.body.replace(&from, &to);
             } else if expected.origin != (Origin::Recording { cut: true }) {
-                return Err(format!("the reference did not answer `{from}`"));
+                return Err(format!("the reference's response does not contain `{from}`"));
             }
         }
         for (field, value) in &self.fields {
@@ -158,7 +158,7 @@ impl Kept {
             return Some(found.clone());
         }
         let gone = self.between.iter().find(|text| !between.iter().any(|found| found.contains(text.as_str())))?;
-        Some(format!("between members nothing differs as `{gone}`"))
+        Some(format!("the expected difference `{gone}` between members did not occur"))
     }
 
     /// Whether the entry changes the expected answer at all.
@@ -173,10 +173,10 @@ impl Kept {
         match (found, said) {
             (None, _) if self.chance.is_some() => (Outcome::Pass, String::new()),
             (None, _) => {
-                (Outcome::Fail, format!("the answer is the reference's, so this difference is out of date: {row}"))
+                (Outcome::Fail, format!("the response equals the reference's response, so this listed difference is out of date: {row}"))
             }
             (Some(found), Ok(())) => (Outcome::Kept, format!("{row} ({found})")),
-            (Some(_), Err(text)) => (Outcome::Fail, format!("differs otherwise than said: {text} – said is {row}")),
+            (Some(_), Err(text)) => (Outcome::Fail, format!("differs, but not in the listed way: {text} – the list says {row}")),
         }
     }
 }

@@ -44,5 +44,5 @@ pub(super) fn of_user(case: &Case) -> Case {
 
 /// Why a running server with users does not get a case.
 pub(super) fn withheld_from_user(case: &Case) -> Option<&'static str> {
-    described(case).contains("/auth").then_some("concerns users, which the harness leaves alone at a running server")
+    described(case).contains("/auth").then_some("affects users, which the harness does not change on a running server")
 }

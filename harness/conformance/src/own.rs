@@ -71,11 +71,11 @@ pub fn load(files: &[PathBuf]) -> Result<Vec<Case>> {
             let named = format!("{}: case {}", path.display(), case.id);
             case.check().context(named.clone())?;
             ensure!(!case.id.contains('@'), "{named} has an @ in its id");
-            ensure!(ids.insert(case.id.clone()), "{named} is there twice");
+            ensure!(ids.insert(case.id.clone()), "{named} is defined twice");
             cases.push(case);
         }
     }
-    ensure!(cases.len() <= CASES_MAX, "the files have {} cases, and a run takes at most {CASES_MAX}", cases.len());
+    ensure!(cases.len() <= CASES_MAX, "the files have {} cases, but the limit for a run is {CASES_MAX}", cases.len());
     Ok(cases)
 }
 
@@ -120,7 +120,7 @@ impl OwnSession<'_> {
         if self.cases.iter().any(|case| case.expect.is_none()) {
             let nacos = TargetSpec::of(1, Kind::Nacos(Some(self.version.to_owned())));
             let played = self.play(&nacos, &fixture, &mut verdicts).await;
-            reference = Some(played.context("cases without `expect` are compared with real Nacos")?);
+            reference = Some(played.context("cases without `expect` need a running Nacos reference")?);
             name = nacos.to_string();
         }
         let mut results = Vec::new();

@@ -191,7 +191,7 @@ impl<'a> Player<'a> {
     fn failed(&mut self, case: &Case, error: &str) -> String {
         self.failures += 1;
         if self.failures >= self.pace.patience {
-            self.gone = Some(format!("not asked: the server stopped answering, last at case {}: {error}", case.id));
+            self.gone = Some(format!("not sent, because the server stopped responding at case {}: {error}", case.id));
         }
         error.to_owned()
     }

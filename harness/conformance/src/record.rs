@@ -133,7 +133,7 @@ fn save(
     recording: &Recording<'_>,
 ) -> Result<()> {
     let out = recording.folder;
-    std::fs::create_dir_all(out).with_context(|| format!("cannot make {}", out.display()))?;
+    std::fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     let file = cases_file(recording.sequence);
     let (cases_path, with_path) = (out.join(&file), out.join(WITH_FILE));
     let mut all: BTreeMap<String, RecordedWith> = match std::fs::read_to_string(&with_path) {

@@ -193,7 +193,7 @@ impl Recordings {
                 .with_context(|| format!("line {number}: no addresses for {}", line.topology.name()))?;
             let recorded = Recorded { answer: line.into_answer(), place: place.clone(), file };
             if let Some(earlier) = self.answers.insert(key, recorded) {
-                ensure!(earlier.file != file, "line {number}: an id for the second time");
+                ensure!(earlier.file != file, "line {number}: duplicate ID");
             }
         }
         Ok(())

@@ -25,7 +25,7 @@ use super::runner;
 
 /// Why a target gets no case for the console's port.
 pub(super) const NO_CONSOLE: &str =
-    "the harness knows the console's port only where it chooses it: at processes of Tandem and Nacos 3";
+    "the harness knows the console port only for Tandem and Nacos 3 processes that it starts itself";
 
 /// Why a target gets no case of a sequence for which it could not be started.
 const NOT_STARTED: &str = "the server did not start";
@@ -177,7 +177,7 @@ impl Session {
         let reference = match reference {
             Some(Ok(cluster)) => Some(cluster),
             Some(Err(error)) => {
-                let error = error.context("answers are compared with the recordings instead");
+                let error = error.context("responses are compared with the recordings instead");
                 all.skip(format!("{LIVE_REFERENCE} ({})", topology.name()), &error);
                 None
             }

@@ -169,9 +169,9 @@ impl Verdict<'_> {
             if let Some(again) = again.filter(|it| is_closer(it, &result)) {
                 result = again;
             }
-            let note = "as recorded, unlike the reference in this run";
+            let note = "matches the recording, but not the reference in this run";
             result.reason = match (result.outcome, result.reason.as_str()) {
-                (Outcome::Fail, reason) => format!("{reason}; the reference itself did not answer as recorded"),
+                (Outcome::Fail, reason) => format!("{reason}; the reference itself did not respond as recorded"),
                 (_, "") => note.to_owned(),
                 (_, reason) => format!("{reason} ({note})"),
             };
@@ -198,12 +198,12 @@ impl Verdict<'_> {
         if let (Ok(answer), Some(reason)) = (observed, self.case.or_standalone(self.topology))
             && expected.is_as_standalone(At { answer, place })
         {
-            return self.result(Outcome::Pass, &format!("as one server answers: {reason}"));
+            return self.result(Outcome::Pass, &format!("matches the response of a standalone node: {reason}"));
         }
         let (wanted, at) = match wanted {
             Some((Ok(answer), at)) => (answer, at),
             Some((Err(error), _)) => {
-                return self.result(Outcome::Error, &format!("the reference gave no answer: {error}"));
+                return self.result(Outcome::Error, &format!("the reference did not respond: {error}"));
             }
             None => return self.result(Outcome::Skip, NO_EXPECTATION),
         };
@@ -237,7 +237,7 @@ impl Verdict<'_> {
         if let Some(reason) = self.case.late(self.topology).filter(|_| self.known.is_none()) {
             let is_late = |answer| differences(At { answer, place }, right, rules).is_none();
             if older.iter().any(is_late) {
-                return self.result(Outcome::Pass, &format!("answered as before: {reason}"));
+                return self.result(Outcome::Pass, &format!("matches an earlier response: {reason}"));
             }
         }
         let mut result = self.result(Outcome::Fail, &difference)?;

@@ -54,7 +54,7 @@ impl Visit {
         let namespaces = cases.iter().flat_map(confined::namespaces).collect();
         let mut items = Guest::at(&node).await.everything(&namespaces).await?;
         if file.exists() && !items.is_empty() {
-            bail!("an earlier run at {0} did not end; run `tandem clean {0}` first", node.artifact);
+            bail!("an earlier run on {0} did not finish; run `tandem clean {0}` first", node.artifact);
         }
         let leftovers = read_leftovers(&file);
         items.retain(|item| !leftovers.contains(item));
@@ -121,7 +121,7 @@ impl Visit {
                 return Ok(());
             }
             if began.elapsed() > RESTORE_LIMIT {
-                anyhow::ensure!(changed.is_empty(), "these switches could not be put back: {}", changed.join(", "));
+                anyhow::ensure!(changed.is_empty(), "these switches could not be restored: {}", changed.join(", "));
                 return Ok(());
             }
             if !changed.is_empty() {

@@ -200,7 +200,7 @@ impl Container {
                 Err(error) => return Err(error).with_context(|| format!("cannot read {path} of a container")),
             }
             if archive.len() > MOST_BYTES {
-                bail!("{path} of a container holds more than {} MiB", MOST_BYTES >> 20);
+                bail!("{path} in a container is larger than {} MiB", MOST_BYTES >> 20);
             }
         }
     }

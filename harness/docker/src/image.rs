@@ -38,7 +38,7 @@ impl Engine {
                 pull(image).await?;
             }
             let seen = self.0.inspect_image(image).await;
-            let seen = seen.with_context(|| format!("the image {image} cannot be looked at"))?;
+            let seen = seen.with_context(|| format!("cannot inspect the image {image}"))?;
             Ok(Image { id: seen.id, labels: seen.config.and_then(|config| config.labels).unwrap_or_default() })
         }
         .boxed()

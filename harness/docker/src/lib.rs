@@ -39,7 +39,7 @@ impl Engine {
     pub fn connect() -> Answer<'static, Self> {
         async {
             let sentence =
-                "no Docker engine answers on this machine; start one, or use nacos@1.4.1 with a JDK and Maven";
+                "no Docker engine responds on this machine; start an engine, or use nacos@1.4.1 with a JDK and Maven";
             let engine = docker_client_instance().await.context(sentence)?;
             match tokio::time::timeout(PING_TIMEOUT, engine.ping()).await {
                 Ok(Ok(_)) => Ok(Self(engine)),

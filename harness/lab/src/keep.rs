@@ -14,7 +14,7 @@ use tandem_conformance::session;
 use tandem_targets::reference::FIRST_VERSION;
 use tandem_targets::spec::Kind;
 
-/// Append a difference that `tandem conform random --as 1.4.1` has found to the cases, with the responses of real Nacos.
+/// Add a difference that `tandem conform random --as 1.4.1` has found to the cases, with the responses of Nacos.
 #[derive(Debug, Args)]
 pub(crate) struct KeepArgs {
     /// The case file that the run has written

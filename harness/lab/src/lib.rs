@@ -15,7 +15,7 @@ use clap::Parser;
 use tandem::cli::{execute, parse_or_exit};
 use tandem_targets::network;
 
-/// Tools for those who change Tandem.
+/// Tools for developers of Tandem.
 #[derive(Debug, Parser)]
 #[command(name = "cargo lab", bin_name = "cargo lab")]
 enum Command {

@@ -62,7 +62,7 @@ impl Cluster {
     pub(crate) async fn post_json(&self, node: &Node, path: &str, body: &Value) -> anyhow::Result<()> {
         let answer = self.prober.post_json(node, path, body).await?;
         if answer["code"] != 200 && answer["code"] != 0 {
-            bail!("{} answers {answer} to {body}", node.address);
+            bail!("{} responded with {answer} to {body}", node.address);
         }
         Ok(())
     }
@@ -71,7 +71,7 @@ impl Cluster {
     pub(crate) async fn clock_ahead_ms(&self, node: &Node) -> Result<i64, String> {
         let time = self.prober.time(node).await?;
         // Spring writes `2026-11-28T10:23:18.123+0000`, or a colon in the offset.
-        let theirs: Timestamp = time.parse().map_err(|_| format!("{time:?} is no time"))?;
+        let theirs: Timestamp = time.parse().map_err(|_| format!("{time:?} is not a valid time"))?;
         Ok(theirs.as_millisecond() - Timestamp::now().as_millisecond())
     }
 }

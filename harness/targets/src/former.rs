@@ -53,7 +53,8 @@ impl Source {
             if git(&repository, &["rev-parse", "--is-shallow-repository"])? == "true" {
                 bail!("{place} is a shallow clone without the commit {commit}; run `git fetch --unshallow`");
             }
-            bail!("{place} has no commit {commit}, or several that begin with it; `git log --oneline` lists them");
+            bail!("{place} has no commit {commit}, or several commits begin with it; `git log --oneline` lists the \
+                 commits");
         };
         let manifest = git(&repository, &["show", &format!("{id}:server/Cargo.toml")]).unwrap_or_default();
         ensure!(manifest.contains(&format!("name = \"{PROGRAM}\"")), "the commit {commit} of {place} has no {PROGRAM}");
@@ -69,7 +70,7 @@ impl Source {
         let _lock = lock(&dir.join("lock"), &what, progress)?;
         let program = dir.join(PROGRAM);
         if !program.is_file() {
-            progress.line(&format!("building {what}, once"));
+            progress.line(&format!("building {what} (needed only once)"));
             let sources = tempfile::Builder::new()
                 .prefix("build-")
                 .tempdir_in(&dir)

@@ -41,7 +41,7 @@ impl Java {
         let program = tool("java");
         let said = ask(&program, &["-version"]).with_context(|| format!("no Java runtime (`java`) found; {ADVICE}"))?;
         let Some((version, major)) = parse_version(&said) else {
-            bail!("{} does not say its version in a way that is understood", program.display());
+            bail!("cannot parse the version that {} prints", program.display());
         };
         Ok(Self { program, version, major })
     }
@@ -85,11 +85,11 @@ pub fn ask(program: &Path, args: &[&str]) -> anyhow::Result<String> {
                 let _ = kill_process_group(group, Signal::KILL);
             }
             let _ = child.wait();
-            bail!("{} {shown} does not answer within {} s", program.display(), ANSWER_TIMEOUT.as_secs());
+            bail!("{} {shown} did not finish within {} s", program.display(), ANSWER_TIMEOUT.as_secs());
         }
         std::thread::sleep(Duration::from_millis(2));
     }
-    let output = child.wait_with_output().context("cannot read what a tool says")?;
+    let output = child.wait_with_output().context("cannot read the output of a tool")?;
     if !output.status.success() {
         bail!("{} {shown} ended with {}", program.display(), output.status);
     }

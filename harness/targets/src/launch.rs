@@ -47,7 +47,7 @@ pub async fn launch(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resul
 async fn launch_once(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Result<Cluster> {
     let has_setup = options.setup.is_some() || spec.has_database;
     if let Some(urls) = spec.urls() {
-        ensure!(!has_setup, "{spec} runs already, so it cannot be set up");
+        ensure!(!has_setup, "--setup cannot be applied to {spec}, because it is already running");
         let mut cluster = remote::join(spec, urls, options).await?;
         if let Some(kubernetes) = options.kubernetes.as_ref().filter(|it| it.workers.is_some()) {
             let guard = cluster.guard.insert(Arc::new(Guard::start(options.guard_program.as_deref())?));
@@ -58,7 +58,7 @@ async fn launch_once(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resu
     let mut options = options.for_target(spec);
     let is_nacos_2 = nacos2::is_meant(spec, &options);
     if has_setup && options.with_mariadb {
-        ensure!(spec.is_of_processes(), "{spec} cannot be set up: a container has the time zone of its image");
+        ensure!(spec.is_of_processes(), "--setup cannot be applied to {spec}, because a container uses the time zone of its image");
     }
     if is_nacos_2 || has_setup && options.with_mariadb {
         // The tables come from the jars, and only a process takes the time zone.
@@ -73,7 +73,7 @@ async fn launch_once(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resu
         options.with_mariadb || is_nacos_2 || options.record || matches!(options.network, Network::Own { .. });
     ensure!(
         !is_local || options.kubernetes.is_none(),
-        "on Kubernetes the harness starts no database, records no messages and gives no network of its own"
+        "on Kubernetes, the harness cannot start a database, record messages between members, or isolate the network"
     );
     let guard = Arc::new(Guard::start(options.guard_program.as_deref())?);
     let launchers = find_launchers(spec, options, &guard).await?;
@@ -96,7 +96,7 @@ async fn launch_once(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resu
     if let Err(error) = started {
         if let Some(dest) = options.keep_logs.as_ref().filter(|_| !cluster.nodes.is_empty()) {
             let dest = if dest.join("node0").exists() { cluster.logs_below(dest) } else { dest.clone() };
-            cluster.keep_logs(&dest).await.context("the logs of the failed launch cannot be kept")?;
+            cluster.keep_logs(&dest).await.context("cannot save the logs of the failed start")?;
             options.progress.line(&format!("{spec} did not start; its logs are in {}", dest.display()));
         }
         let mut falls_back = false;
@@ -146,7 +146,7 @@ fn prepare(spec: &TargetSpec, options: &LaunchOptions, guard: Arc<Guard>) -> any
         Network::Own { seed, .. } => {
             let data = |node: usize| home(dir.path(), node).join("data");
             for node in 0..nodes {
-                std::fs::create_dir_all(data(node)).context("cannot create a data folder")?;
+                std::fs::create_dir_all(data(node)).context("cannot create a data directory")?;
             }
             (Some(Ports::official(nodes)), Some(Fabric::new(nodes, *seed, |node| nemesis::mount_data(&data(node)))?))
         }
@@ -177,7 +177,8 @@ async fn start(
     if !first.is_empty() {
         ensure!(
             cluster.namespace.is_none(),
-            "on Kubernetes the official nodes of {spec} must be a majority: a minority starts only with another member list"
+            "on Kubernetes, the Nacos nodes of {spec} must be a majority, because a minority can start only with a \
+             different member list"
         );
         let group: BTreeSet<String> = first.iter().map(|(seat, _)| seat.address()).collect();
         first.iter().try_for_each(|(seat, _)| seat.write_members(&group))?;
@@ -271,7 +272,7 @@ fn seats(
     launchers: &[Arc<Launcher>],
     options: &LaunchOptions,
 ) -> anyhow::Result<Vec<Seat>> {
-    let dir = cluster.dir.as_ref().map(|dir| dir.path()).context("a cluster without a directory")?;
+    let dir = cluster.dir.as_ref().map(|dir| dir.path()).context("the cluster has no directory")?;
     let listen_ip = options.record.then_some(LISTEN_IP);
     let members: Vec<String> = addresses.iter().map(|(ip, port)| format!("{ip}:{port}")).collect();
     let standalone = addresses.len() == 1 && options.single_mode == Mode::Standalone;

@@ -80,10 +80,10 @@ impl Launcher {
         options: &LaunchOptions,
         cluster: &Cluster,
     ) -> anyhow::Result<(Node, Box<dyn Runtime>)> {
-        let guard = cluster.guard.as_ref().context("a cluster without a guard cannot start anything")?;
+        let guard = cluster.guard.as_ref().context("the cluster has no clean-up process, so it cannot start nodes")?;
         let mut node = self.describe(seat, options)?;
         let runtime: Box<dyn Runtime> = if let Self::Image { image, contents } = self {
-            ensure!(!options.record, "what containers say to each other cannot be recorded");
+            ensure!(!options.record, "cannot record the traffic between containers");
             node.settings = Some(disclosure::of_container(&docker::variables(contents, seat, options)?, seat));
             match &cluster.namespace {
                 Some(namespace) => Box::new(Pod::create(namespace, image, contents, seat, options).await?),
@@ -111,7 +111,7 @@ impl Launcher {
             Self::Tandem(tandem) => tandem.command(seat),
             Self::Nacos(nacos) => nacos.command(seat),
             Self::Rnacos(rnacos) => rnacos.command(seat, options)?,
-            Self::Image { image, .. } => bail!("{image} is no program of this machine"),
+            Self::Image { image, .. } => bail!("{image} is not a local program"),
         };
         if let Some(setup) = &options.setup {
             // A Tandem node must learn the zone of 2.x and 3.x members. Beside 1.4, its operator gives it theirs.

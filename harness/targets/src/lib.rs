@@ -285,7 +285,7 @@ impl Cluster {
     /// # Errors
     /// When the cluster was not launched with [`LaunchOptions::record`].
     pub fn recorder(&self) -> anyhow::Result<&Recorder> {
-        self.recorder.as_ref().with_context(|| format!("what the members of {} say is not recorded", self.target))
+        self.recorder.as_ref().with_context(|| format!("the traffic between the members of {} is not being recorded", self.target))
     }
 
     /// The network between the nodes, if the cluster has its own ([`Network::Own`]).
@@ -413,7 +413,7 @@ impl Cluster {
     pub async fn keep_logs(&self, dest: &Path) -> anyhow::Result<()> {
         for (i, (node, runtime)) in self.nodes.iter().zip(&self.runtimes).enumerate() {
             let kept = kept_logs::keep(runtime.as_ref(), &dest.join(format!("node{i}"))).await;
-            kept.with_context(|| format!("cannot keep the logs of {}", node.address))?;
+            kept.with_context(|| format!("cannot save the logs of {}", node.address))?;
         }
         for (number, swap::Retired { seat, runtime, .. }) in self.retired.iter().enumerate() {
             kept_logs::keep(runtime.as_ref(), &dest.join(format!("node{seat}-retired-{number}"))).await?;

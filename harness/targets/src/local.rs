@@ -42,7 +42,7 @@ impl Runtime for Process {
 
     fn start(&mut self) -> Done<'_> {
         Box::pin(async move {
-            ensure!(self.running.is_none(), "the node is running already");
+            ensure!(self.running.is_none(), "the node is already running");
             self.running = Some(self.command.spawn(&self.guard)?);
             Ok(())
         })

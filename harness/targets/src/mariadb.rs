@@ -123,7 +123,7 @@ impl MariaDb {
             .with_context(|| format!("cannot run {}", install.display()))?;
         ensure!(installed.status.success(), "{}: {}", install.display(), String::from_utf8_lossy(&installed.stderr));
         std::fs::write(dir.path().join("setup.sql"), format!("{SETUP}USE nacos;\n{schema}\n"))
-            .context("cannot write the database's set-up")?;
+            .context("cannot write the database's set-up script")?;
         let port = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).context("no free port")?.port();
         let mut command = Command::new(daemon);
         command
@@ -197,10 +197,10 @@ fn mysqld() -> Result<PathBuf> {
     let is_mysql = |it: &PathBuf| java::ask(it, &["--version"]).is_ok_and(|said| !said.contains("MariaDB"));
     found
         .filter(is_mysql)
-        .with_context(|| format!("there is no MySQL on this machine; set {MYSQLD_VARIABLE} to its mysqld"))
+        .with_context(|| format!("MySQL was not found on this machine; set {MYSQLD_VARIABLE} to the path of mysqld"))
 }
 
 pub(crate) fn program(name: &str) -> Result<PathBuf> {
     let found = FOLDERS.iter().map(|folder| Path::new(folder).join(name)).find(|path| path.exists());
-    found.with_context(|| format!("there is no {name} on this machine (Debian: mariadb-server)"))
+    found.with_context(|| format!("{name} was not found on this machine; install MariaDB (on Debian, the package mariadb-server)"))
 }

@@ -88,8 +88,8 @@ const OFFICIAL_PROPERTIES_3: usize = 7;
 pub(super) fn unknown(asked: &str) -> anyhow::Error {
     let known: Vec<&str> = ARTIFACTS.iter().map(|artifact| artifact.version).collect();
     anyhow::anyhow!(
-        "Nacos {asked} cannot be fetched from Maven (known: {}); give an unpacked distribution with --nacos-home, or \
-         use docker:nacos/nacos-server:{}",
+        "cannot download Nacos {asked} from Maven (available: {}); pass an unpacked distribution with --nacos-home, \
+         or use docker:nacos/nacos-server:{}",
         known.join(", "),
         super::docker::official_tag(asked)
     )
@@ -105,7 +105,7 @@ impl Nacos {
             if let Some(asked) = version
                 && asked != found
             {
-                bail!("{} holds Nacos {found}, not the {asked} that was asked for", home.display());
+                bail!("{} contains Nacos {found}, but the target specifies {asked}", home.display());
             }
             let home = home.canonicalize().with_context(|| format!("cannot find {}", home.display()))?;
             return Ok(Self { java, version: found, source: Source::Distribution(home), quick_java });
@@ -142,7 +142,7 @@ impl Nacos {
                 anyhow::Ok(std::io::read_to_string(jar.by_index(file)?)?)
             }
         };
-        read().with_context(|| format!("the tables of Nacos {} cannot be read", self.version))
+        read().with_context(|| format!("cannot read the table definitions of Nacos {}", self.version))
     }
 
     /// Exact name of the artifact.
@@ -327,7 +327,7 @@ fn main_class(version: &str) -> &'static str {
 pub fn distribution_version(home: &Path) -> anyhow::Result<String> {
     let jar = home.join(DISTRIBUTION_JAR);
     let bytes = std::fs::read(&jar).with_context(|| {
-        format!("{} is no unpacked Nacos distribution: it has no {DISTRIBUTION_JAR}", home.display())
+        format!("{} is not an unpacked Nacos distribution: it has no {DISTRIBUTION_JAR}", home.display())
     })?;
     version_in_names(&bytes)
         .with_context(|| format!("{} does not look like a Nacos server of the 1.x line", jar.display()))

@@ -34,14 +34,15 @@ pub(super) async fn find_launchers(
     spec.check_members().map_err(|why| anyhow!(why))?;
     let Network::Own { side, .. } = &options.network else { return find_launchers_here(spec, options, guard).await };
     if !spec.is_of_processes() {
-        bail!("{spec} cannot be put into a network of its own: that is for nodes that are processes of this machine");
+        bail!("{spec} cannot run in an isolated network, because its nodes are not local processes");
     }
     if options.record {
-        bail!("what members say to each other is recorded on the loopback, not in a network of their own");
+        bail!("traffic between members can be recorded only on loopback, and not in an isolated network");
     }
     ensure!(
         options.reference != ReferenceChoice::Docker || !spec.has_nacos(),
-        "--reference docker cannot give the nodes of {spec} a network of their own; `tandem fault --loopback` needs none"
+        "--reference docker cannot run the nodes of {spec} in an isolated network; use `tandem fault --loopback`, \
+         which needs none"
     );
     let options = LaunchOptions { reference: ReferenceChoice::Maven, ..options.clone() };
     let (spec, guard) = (spec.clone(), guard.clone());
@@ -85,7 +86,7 @@ async fn find_launcher(kind: &Kind, options: &LaunchOptions, guard: &Arc<Guard>)
             blocking(find).await.map(Launcher::Rnacos)
         }
         Kind::Url(_) => {
-            bail!("a running server cannot become a member of a cluster that is started here; use {kind} alone")
+            bail!("a running server cannot join a cluster that the harness starts; use {kind} as a separate target")
         }
     }
 }
@@ -130,7 +131,7 @@ pub async fn missing_tools(kinds: &[&Kind], options: &LaunchOptions) -> Option<S
     let has_tools = java::Java::find().is_ok() && (!needs_maven || java::ask("mvn".as_ref(), &["-version"]).is_ok());
     let may_use_image = options.nacos_home.is_none() && options.reference != ReferenceChoice::Maven;
     let can_start = has_tools || may_use_image && docker::Engine::connect().await.is_ok();
-    (!can_start).then(|| format!("Real Nacos cannot start here: {}.", java::ADVICE))
+    (!can_start).then(|| format!("Nacos cannot be started on this machine: {}.", java::ADVICE))
 }
 
 /// Finds real Nacos: first in the given distribution, then as the official image, then as Maven artifacts.

@@ -95,7 +95,7 @@ fn hold_all(http: u16) -> Option<Vec<UnixListener>> {
 
 fn hold(port: u16) -> anyhow::Result<UnixListener> {
     let name = SocketAddr::from_abstract_name(format!("tandem-port-{port}"))?;
-    UnixListener::bind_addr(&name).with_context(|| format!("port {port} is held by another run"))
+    UnixListener::bind_addr(&name).with_context(|| format!("port {port} is reserved by another run"))
 }
 
 /// Whether no process listens on the port, on any address.

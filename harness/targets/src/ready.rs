@@ -23,7 +23,7 @@ const MEMBERS_PATH_3: &str = "/v3/admin/core/cluster/node/list";
 const METRICS_PATH: &str = "/v1/ns/operator/metrics";
 
 /// The finding at a node of Nacos 1.4 that has missed its own election (`compat/spec/reference-targets.md` §5).
-pub(super) const UNANNOUNCED_LEADER: &str = "has not announced itself as the leader of persistent data";
+pub(super) const UNANNOUNCED_LEADER: &str = "has not announced itself as the leader for persistent data";
 
 /// The finding at a node that does not listen yet.
 const NO_ANSWER: &str = "no answer";
@@ -160,23 +160,23 @@ impl Prober {
             request = request.bearer_auth(token);
         }
         let answer = request.send().await;
-        let answer = answer.with_context(|| format!("no answer to POST {path}"))?;
-        answer.json().await.with_context(|| format!("POST {path} answers no JSON"))
+        let answer = answer.with_context(|| format!("no response to POST {path}"))?;
+        answer.json().await.with_context(|| format!("POST {path} does not respond with JSON"))
     }
 
     /// Reads the current time of a node from its error page, as text. The `Date` header is no use: servers cache it for
     /// a second, or longer after their clock was set back.
     pub(crate) async fn time(&self, node: &Node) -> Result<String, String> {
         let (_, body) = self.get(node, "/v1/tandem-clock").await?;
-        let answer: Value = serde_json::from_str(&body).map_err(|_| "no JSON about a path that is none")?;
-        answer["timestamp"].as_str().map(str::to_owned).ok_or_else(|| "no time in its answer".to_owned())
+        let answer: Value = serde_json::from_str(&body).map_err(|_| "the response for an unknown path is not JSON")?;
+        answer["timestamp"].as_str().map(str::to_owned).ok_or_else(|| "its response has no timestamp".to_owned())
     }
 
     /// Returns `Ok` if the node has switched from the old Raft to JRaft. Its old paths then return a fixed error.
     pub(crate) async fn left_old_raft(&self, node: &Node) -> Result<(), String> {
         match self.get(node, "/v1/ns/raft/state").await? {
             (500, body) if body.contains("old raft protocol already stop") => Ok(()),
-            _ => Err("still speaks the old raft protocol".to_owned()),
+            _ => Err("still uses the old Raft protocol".to_owned()),
         }
     }
 
@@ -243,7 +243,7 @@ impl Prober {
         all_listed(members, &servers["servers"], |entry| &entry[field] == up)?;
         match self.get(node, "/v1/ns/raft/leader").await? {
             (200, body) if body.contains("LEADER") => Ok(()),
-            _ => Err("no raft leader".to_owned()),
+            _ => Err("no Raft leader".to_owned()),
         }
     }
 
@@ -257,8 +257,8 @@ impl Prober {
         let post = self.client.post(&instance).timeout(PROBE_TIMEOUT).send().await;
         match post.map(|answer| answer.status().as_u16()) {
             Ok(200) => {}
-            Ok(status) => return Err(format!("persistent writes answer {status}")),
-            Err(_) => return Err("persistent writes are not answered".to_owned()),
+            Ok(status) => return Err(format!("persistent writes get status {status}")),
+            Err(_) => return Err("persistent writes get no response".to_owned()),
         }
         let service = format!("{base}/v1/ns/service?serviceName={PROBE_SERVICE}&{DEFAULT_LOGIN}");
         let mut instance_is_gone = false;
@@ -272,7 +272,7 @@ impl Prober {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        Err(format!("the service {PROBE_SERVICE} cannot be removed again"))
+        Err(format!("cannot remove the probe service {PROBE_SERVICE}"))
     }
 
     /// Requests the removal. It also succeeds if the answer says that the service does not exist, with any status.
@@ -294,11 +294,11 @@ pub(super) async fn send(node: &Node, path: &str) -> Result<(u16, String), Clien
 /// Parses the answer of a node to a `GET` of `path`.
 fn json_in(answer: (u16, String), node: &Node, path: &str) -> Result<Value, String> {
     match answer {
-        (200, body) => serde_json::from_str(&body).map_err(|_| format!("{path} answers no JSON")),
+        (200, body) => serde_json::from_str(&body).map_err(|_| format!("{path} does not respond with JSON")),
         (404, _) if node.kind == NodeKind::Url => {
-            Err(format!("{}{path} answers 404; a URL may end in another context path", node.context_path))
+            Err(format!("{}{path} responds with 404; check the context path in the URL, which is usually /nacos", node.context_path))
         }
-        (status, _) => Err(format!("{path} answers {status}")),
+        (status, _) => Err(format!("{path} responds with {status}")),
     }
 }
 

@@ -54,12 +54,12 @@ impl Cluster {
         let options = &self.with_shared(options);
         let guard = self.guard.clone().with_context(|| format!("{} {NOT_OURS}", self.target))?;
         self.can(0, Capability::EditMembers).map_err(|why| anyhow!(why))?;
-        ensure!(self.fabric.is_none(), "a node cannot be added where each has a network of its own");
+        ensure!(self.fabric.is_none(), "cannot add a node to a cluster with an isolated network");
         let launcher = find_one(&self.with_version(kind), options, &guard).await?;
         let mut ports = Ports::reserve(1, options.ports.as_ref())?;
         let port = ports.http.first().copied().context("no port was reserved")?;
         let (ip, _) = self.node(0)?.address.rsplit_once(':').context("an address without a port")?;
-        let dir = self.dir.as_ref().context("a cluster without a directory")?;
+        let dir = self.dir.as_ref().context("the cluster has no directory")?;
         let index = self.nodes.len();
         let (ip, home, heap_mb) = (ip.to_owned(), home(dir.path(), index), options.heap_mb);
         let mut seat = Seat { index, ip, port, home, heap_mb, access: self.access.clone(), ..Seat::default() };
@@ -132,9 +132,9 @@ impl Cluster {
     /// When the node runs no former commit, or [`Self::prepare_upgrade`] was not called.
     pub(crate) async fn upgrade_node(&mut self, i: usize) -> anyhow::Result<()> {
         let tandem = self.upgrade.clone().context("no upgrade was prepared")?;
-        ensure!(self.node(i)?.is_former, "node {i} of {} runs no former commit", self.target);
+        ensure!(self.node(i)?.is_former, "node {i} of {} does not run a previous commit", self.target);
         self.stop_node(i).await?;
-        let process = self.runtime(i)?.as_process().with_context(|| format!("node {i} is no process"))?;
+        let process = self.runtime(i)?.as_process().with_context(|| format!("node {i} is not a local process"))?;
         process.command.program.clone_from(&tandem.program);
         if let Some(node) = self.nodes.get_mut(i) {
             (node.launch, node.artifact, node.is_former) = (tandem.launch(), tandem.artifact(), false);

@@ -158,7 +158,7 @@ impl Artifact {
         guard.dir(fresh.path());
         std::fs::write(fresh.path().join("pom.xml"), self.pom).context("cannot write the POM")?;
         let lib = fresh.path().join("lib");
-        progress.line(&format!("fetching Nacos {} ({}) with Maven, once", self.version, self.coordinates));
+        progress.line(&format!("downloading Nacos {} ({}) with Maven (needed only once)", self.version, self.coordinates));
         self.run_maven(fresh.path(), &lib, guard, progress)?;
         remove_strays(&lib)?;
         self.verify(&lib)?;
@@ -174,7 +174,7 @@ impl Artifact {
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::null());
-        let mut maven = Running::spawn(command, guard).context("Maven (`mvn`) is needed to fetch real Nacos")?;
+        let mut maven = Running::spawn(command, guard).context("Maven (`mvn`) is needed to download Nacos")?;
         let lines = maven.child_mut().stdout.take().context("Maven has no output")?;
         let last_error = watch_errors(lines);
         let deadline = Instant::now() + MAVEN_TIMEOUT;
@@ -184,7 +184,7 @@ impl Artifact {
                 break status;
             }
             if Instant::now() > deadline {
-                bail!("Maven did not fetch Nacos {} within {} s", self.version, MAVEN_TIMEOUT.as_secs());
+                bail!("Maven did not download Nacos {} within {} s", self.version, MAVEN_TIMEOUT.as_secs());
             }
             let arrived = jars_in(lib).map(|jars| jars.len()).unwrap_or_default();
             progress.status(&format!("Nacos {}: {arrived} of {wanted} jars", self.version));
@@ -193,7 +193,7 @@ impl Artifact {
         guard.forget(maven.pid());
         if !status.success() {
             let why = last_error.join().ok().flatten().unwrap_or_else(|| status.to_string());
-            bail!("Maven could not fetch Nacos {}: {why}", self.version);
+            bail!("Maven could not download Nacos {}: {why}", self.version);
         }
         Ok(())
     }
@@ -212,9 +212,9 @@ pub fn check_jars(list: &str, lib: &Path, what: &str) -> anyhow::Result<()> {
 
 /// Maven drops a stray POM of a build plugin beside the jars.
 fn remove_strays(lib: &Path) -> anyhow::Result<()> {
-    for entry in std::fs::read_dir(lib).context("Maven fetched nothing")?.flatten() {
+    for entry in std::fs::read_dir(lib).context("Maven downloaded nothing")?.flatten() {
         if entry.path().extension().is_none_or(|extension| extension != "jar") {
-            std::fs::remove_file(entry.path()).context("cannot remove what is no jar")?;
+            std::fs::remove_file(entry.path()).context("cannot remove a file that is not a jar")?;
         }
     }
     Ok(())
@@ -283,7 +283,7 @@ fn compile_launcher(name: &str, source: &str, dir: &Path, guard: &Guard) -> anyh
         .output()
         .context("a JDK with `javac` is needed once to start this version of Nacos")?;
     if !output.status.success() {
-        bail!("javac refused {name}: {}", String::from_utf8_lossy(&output.stderr).trim());
+        bail!("javac could not compile {name}: {}", String::from_utf8_lossy(&output.stderr).trim());
     }
     if place.exists() {
         std::fs::remove_dir_all(&place).with_context(|| format!("cannot replace {}", place.display()))?;
@@ -297,7 +297,7 @@ pub fn cache_dir() -> anyhow::Result<PathBuf> {
     from("TANDEM_CACHE")
         .or_else(|| Some(from("XDG_CACHE_HOME")?.join("tandem")))
         .or_else(|| Some(from("HOME")?.join(".cache/tandem")))
-        .context("no place for a cache: set TANDEM_CACHE to a directory")
+        .context("there is no cache directory; set TANDEM_CACHE to a directory")
 }
 
 /// Holds a file's lock; the kernel releases it with the process.
@@ -316,10 +316,10 @@ pub fn lock(path: &Path, what: &str, progress: &dyn Progress) -> anyhow::Result<
                 return Err(error).with_context(|| format!("cannot lock {}", path.display()));
             }
             Err(TryLockError::WouldBlock) if Instant::now() > deadline => {
-                bail!("another run holds {} for more than {} s", path.display(), LOCK_TIMEOUT.as_secs());
+                bail!("another run has locked {} for more than {} s", path.display(), LOCK_TIMEOUT.as_secs());
             }
             Err(TryLockError::WouldBlock) => {
-                progress.status(&format!("waiting for another run that fetches {what}"));
+                progress.status(&format!("waiting for another run that is downloading {what}"));
                 std::thread::sleep(Duration::from_millis(100));
             }
         }

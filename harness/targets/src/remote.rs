@@ -52,8 +52,8 @@ pub(crate) async fn greet(node: &mut Node) -> Result<Value> {
     match timeout(CONNECT_LIMIT, connection.open_http()).await {
         Ok(Ok(())) => {}
         Ok(Err(error @ ClientError::Untrusted { .. })) => return Err(error.into()),
-        Ok(Err(ClientError::Connect { reason, .. })) => bail!("nothing answers at {}: {reason}", node.address),
-        _ => bail!("nothing answers at {} within {} s", node.address, CONNECT_LIMIT.as_secs()),
+        Ok(Err(ClientError::Connect { reason, .. })) => bail!("cannot connect to {}: {reason}", node.address),
+        _ => bail!("cannot connect to {} within {} s", node.address, CONNECT_LIMIT.as_secs()),
     }
     // A server that handles one connection at a time would wait for a request on this one.
     drop(connection);
@@ -61,7 +61,7 @@ pub(crate) async fn greet(node: &mut Node) -> Result<Value> {
     let has_timed_out =
         state.as_ref().is_err_and(|error| matches!(error.downcast_ref(), Some(ClientError::Timeout { .. })));
     if !has_timed_out && !state.as_ref().is_ok_and(Value::is_object) && is_console(node).await {
-        bail!("{} is the console's port of Nacos 3: name the main port, usually 8848", node.address);
+        bail!("{} is the console port of Nacos 3; specify the main port, usually 8848", node.address);
     }
     let state = state?;
     state["version"].as_str().into_iter().for_each(|version| node.version = excerpt(version));
@@ -115,7 +115,7 @@ pub async fn serves_grpc(spec: &TargetSpec, options: &LaunchOptions) -> bool {
 
 /// The nodes at these URLs, which share one access.
 pub fn nodes(urls: &[String], options: &AccessOptions) -> Result<Vec<Node>> {
-    let uris = urls.iter().map(|url| url.parse().with_context(|| format!("{url:?} is no URL")));
+    let uris = urls.iter().map(|url| url.parse().with_context(|| format!("{url:?} is not a valid URL")));
     let uris: Vec<Uri> = uris.collect::<Result<_>>()?;
     let first = uris.first().context("a running cluster needs a URL")?;
     let is_alike = |it: &Uri| it.scheme() == first.scheme() && context_path(it) == context_path(first);
@@ -141,7 +141,7 @@ fn node(url: &str, uri: &Uri, access: &Arc<Access>) -> Result<Node> {
         storage: String::new(),
         settings: None,
         is_former: false,
-        address: address(uri).with_context(|| format!("{url:?} names no host"))?,
+        address: address(uri).with_context(|| format!("{url:?} has no host"))?,
         context_path: access.api().context.clone(),
         access: access.clone(),
         pid: None,

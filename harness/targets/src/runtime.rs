@@ -149,7 +149,7 @@ impl Runtime for Remote {
     }
 
     fn write_members<'a>(&'a self, _: &'a str) -> Done<'a> {
-        refused("was not started by this harness, so its list of members is not ours")
+        refused("was not started by this harness, so its member list cannot be changed")
     }
 
     fn ended(&mut self) -> BoxFuture<'_, Option<String>> {

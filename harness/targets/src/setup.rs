@@ -64,7 +64,7 @@ impl FromStr for Setup {
     fn from_str(text: &str) -> Result<Self> {
         let mut setup = Self::default();
         for choice in text.split(',') {
-            let (key, value) = choice.split_once('=').with_context(|| format!("{choice:?} is not CHOICE=VALUE"))?;
+            let (key, value) = choice.split_once('=').with_context(|| format!("{choice:?} is not of the form OPTION=VALUE"))?;
             match key.trim() {
                 "jvm-zone" => setup.jvm_zone = zone(value)?,
                 "database-zone" => setup.database_zone = offset(value)?,
@@ -72,14 +72,14 @@ impl FromStr for Setup {
                 "database" => {
                     let server = DatabaseServer::ALL.into_iter().find(|it| it.name() == value);
                     setup.database =
-                        server.with_context(|| format!("the database is mariadb or mysql, not {value:?}"))?;
+                        server.with_context(|| format!("the database must be mariadb or mysql, not {value:?}"))?;
                 }
                 "schema" => {
                     let is_known = Artifact::of(value).is_some() && !is_first_generation(value);
-                    ensure!(is_known, "the schema is that of a reference from 2.0 on, such as 2.3.2, not {value:?}");
+                    ensure!(is_known, "the schema must be a supported Nacos version from 2.0 on, such as 2.3.2, not {value:?}");
                     setup.schema = Some(value.to_owned());
                 }
-                _ => bail!("there is no choice {key:?}{}", typos::hint(key, CHOICES.into_iter())),
+                _ => bail!("there is no option {key:?}{}", typos::hint(key, CHOICES.into_iter())),
             }
         }
         Ok(setup)
@@ -104,7 +104,7 @@ fn offset(text: &str) -> Result<String> {
         is_below(hours, 13) && is_below(minutes, 60)
     };
     let digits = text.strip_prefix(['+', '-']).and_then(|it| it.split_once(':'));
-    ensure!(digits.is_some_and(is_offset), "the zone of the database is an offset such as +08:00, not {text:?}");
+    ensure!(digits.is_some_and(is_offset), "the database zone must be an offset such as +08:00, not {text:?}");
     Ok(text.to_owned())
 }
 
@@ -122,7 +122,7 @@ impl LaunchOptions {
     pub fn set_up(&mut self, setup: &Setup) -> Result<()> {
         ensure!(
             !self.properties.contains_key(PLATFORM),
-            "--setup starts a database, so leave out the property {PLATFORM}"
+            "--setup starts its own database, so remove the property {PLATFORM}"
         );
         self.setup = Some(setup.clone());
         Ok(())

@@ -91,44 +91,46 @@ pub enum SpecError {
     EmptyGroup(String),
     /// Not one of the kinds of the grammar.
     #[error(
-        "{0:?} is no kind of target; the kinds are tandem[@COMMIT], nacos[@VERSION], docker:IMAGE, rnacos[@VERSION], http://HOST:PORT{hint}",
+        "{0:?} is not a kind of target; the kinds are tandem[@COMMIT], nacos[@VERSION], docker:IMAGE, \
+         rnacos[@VERSION], http://HOST:PORT{hint}",
         hint = nearest_kind(.0)
     )]
     UnknownKind(String),
     /// A count of nought, or too large.
-    #[error("{0:?} asks for {1} nodes; a group has 1 to {GROUP_NODES_MAX}")]
+    #[error("{0:?} specifies {1} nodes, but a group must have 1 to {GROUP_NODES_MAX}")]
     Count(String, String),
     /// A count before `url:`.
     #[error("{0:?} puts a count before a URL; list the URLs instead: http://a:8848,http://b:8848")]
     CountedUrl(String),
     /// `@` without a version, or one with characters that no version has.
-    #[error("{0:?} names no usable version after the @; write for example nacos@1.4.1")]
+    #[error("{0:?} has no valid version after the @; write for example nacos@1.4.1")]
     Version(String),
     /// Something else than a commit id after `tandem@`.
-    #[error("{0:?} is no commit id of 7 to 40 hexadecimal digits; write for example tandem@fcccfc17")]
+    #[error("{0:?} is not a commit ID of 7 to 40 hexadecimal digits; write for example tandem@fcccfc17")]
     Commit(String),
     /// `docker:` without an image, or one with characters that no image reference has.
-    #[error("{0:?} names no usable image; write for example docker:nacos/nacos-server:1.4.1")]
+    #[error("{0:?} has no valid image name; write for example docker:nacos/nacos-server:1.4.1")]
     Image(String),
     /// Not an `http[s]://host[:port][/path]`.
     #[error("{0:?} is not a URL of the form http://host:port or https://host:port, which may end with ?grpc=PORT")]
     Url(String),
     /// Something after a `/` that is no suffix, or that does not fit the nodes.
     #[error(
-        "{0:?} has an unusable suffix; a target takes /grpc, /v1, /v2 or /v3 and /logins, all but r-nacos /database, and real \
-         Nacos also /tuned"
+        "{0:?} has an invalid suffix; every target accepts /grpc, /v1, /v2, /v3 and /logins, every target except \
+         r-nacos accepts /database, and Nacos accepts /tuned"
     )]
     Suffix(String),
     /// Something before a `=` that is no name.
-    #[error("{0:?} is no name of 1 to {NAME_CHARS_MAX} letters, digits, spaces, dots, hyphens or underscores")]
+    #[error("{0:?} is not a valid name; use 1 to {NAME_CHARS_MAX} letters, digits, spaces, dots, hyphens or underscores")]
     Name(String),
     /// A name for what may be a reference, or the name of a kind for something else.
     #[error(
-        "{0:?} would hide a server in the report: one node of real Nacos takes no name, and no name is a kind of target"
+        "{0:?} would hide a server in the report; a single Nacos node cannot be given a name, and a name cannot be a \
+         kind of target"
     )]
     Misleading(String),
     /// A protocol that the nodes do not serve.
-    #[error("{0:?} has Nacos 1.x, which serves only HTTP v1")]
+    #[error("{0:?} contains Nacos 1.x, which supports only HTTP v1")]
     Protocol(String),
 }
 
@@ -221,7 +223,7 @@ impl TargetSpec {
         let (apart, official): (Vec<_>, Vec<_>) = self.node_kinds().partition(|kind| matches!(kind, Kind::Rnacos(_)));
         match (apart.first(), official.first()) {
             (Some(apart), Some(official)) => {
-                Err(format!("{apart} cannot join {official}: its members speak a protocol of their own"))
+                Err(format!("{apart} cannot form a cluster with {official}, because its members use a different protocol"))
             }
             _ => Ok(()),
         }

@@ -80,7 +80,7 @@ impl Cluster {
             }
             Successor::Returning => {
                 self.stop_node(i).await?;
-                let position = self.retired_official(i).context("no official node has had this seat")?;
+                let position = self.retired_official(i).context("no Nacos node has had this position in the member list")?;
                 let Retired { node, mut runtime, .. } = self.retired.remove(position);
                 runtime.start().await?;
                 (node, runtime)
@@ -110,12 +110,12 @@ impl Cluster {
         let launcher = find_one(&Kind::Tandem, options, guard).await?;
         let home = official.home.with_file_name(format!("node{i}-tandem-{}", self.retired.len()));
         let seat = Seat { home, ..official.clone() };
-        std::fs::create_dir_all(seat.logs()).context("cannot create the home of Tandem")?;
+        std::fs::create_dir_all(seat.logs()).context("cannot create the home directory of the Tandem node")?;
         super::local::copy_tree(&official.home.join("conf"), &seat.home.join("conf")).context("cannot copy conf/")?;
         let command = launcher.command(&seat, options, self)?;
         let mut findings = check(&command, guard).await?;
         if let Some(line) = advice(&findings) {
-            options.progress.line(&format!("{}: node {i} gets {line}, as its check advises", self.target));
+            options.progress.line(&format!("{}: adding {line} to node {i}, as tandem-server check advises", self.target));
             let file = OpenOptions::new().append(true).open(seat.home.join("conf/application.properties"));
             file.and_then(|mut it| writeln!(it, "{line}")).context("cannot add the setting")?;
             self.findings.lock().lines.insert(line.to_owned());
@@ -125,7 +125,7 @@ impl Cluster {
             .lock()
             .warnings
             .extend(findings.lines().filter(|it| it.starts_with("warning:")).map(str::to_owned));
-        ensure!(findings.ends_with(CAN_JOIN), "tandem-server check does not say that node {i} can join:\n{findings}");
+        ensure!(findings.ends_with(CAN_JOIN), "tandem-server check does not confirm that node {i} can join:\n{findings}");
         Ok(Successor::Checked(Box::new((launcher.describe(&seat, options)?, command))))
     }
 }
@@ -140,7 +140,7 @@ async fn check(node: &CommandLine, guard: &Guard) -> Result<String> {
     let status = loop {
         match running.ended() {
             Some(status) => break status,
-            None if begun.elapsed() > CHECK_LIMIT => bail!("tandem-server check did not end: {}", findings(&output)),
+            None if begun.elapsed() > CHECK_LIMIT => bail!("tandem-server check did not finish: {}", findings(&output)),
             None => tokio::time::sleep(Duration::from_millis(50)).await,
         }
     };

@@ -88,7 +88,7 @@ impl Tandem {
 
     fn of(program: PathBuf, origin: Origin) -> anyhow::Result<Self> {
         if !program.is_file() {
-            bail!("{} is no file, so there is no {PROGRAM} to start", program.display());
+            bail!("cannot start {PROGRAM}, because {} is not a file", program.display());
         }
         let version = ask(&program, &["--version"])
             .ok()
@@ -146,7 +146,7 @@ fn beside_own() -> anyhow::Result<PathBuf> {
         .take(2)
         .map(|dir| dir.join(PROGRAM))
         .find(|candidate| candidate.is_file())
-        .with_context(|| format!("no {PROGRAM} beside {}; set {PROGRAM_VARIABLE} to where it is", own.display()))
+        .with_context(|| format!("there is no {PROGRAM} in the same directory as {}; set {PROGRAM_VARIABLE} to its path", own.display()))
 }
 
 fn build_once(workspace: &Path, guard: &Guard, progress: &dyn Progress) -> anyhow::Result<PathBuf> {

@@ -29,7 +29,7 @@ async fn sign_at(node: Node) -> Result<Option<&'static str>> {
     let metrics_path = inventory.path("/v1/ns/operator/metrics", "/v3/admin/ns/ops/metrics");
     let metrics = look.at(inventory.find(metrics_path, &[("onlyStatus", "false")]).await)?;
     if metrics["instanceCount"].as_u64() > Some(0) {
-        return Ok(Some("holds instances"));
+        return Ok(Some("has registered instances"));
     }
     if !look.at(inventory.client_connections().await)?.is_empty() {
         return Ok(Some("has connected clients"));
@@ -38,10 +38,10 @@ async fn sign_at(node: Node) -> Result<Option<&'static str>> {
     let searches = namespaces.iter().map(|id| Search::Namespace(id));
     for search in searches.chain([Search::Namespace(""), Search::EVERYWHERE]) {
         if look.at(inventory.config_count(search).await)? > 0 {
-            return Ok(Some("holds configurations"));
+            return Ok(Some("has configurations"));
         }
     }
-    Ok(look.was_forbidden.then_some("does not show this user whether it is in use"))
+    Ok(look.was_forbidden.then_some("may be in use (this user is not allowed to check)"))
 }
 
 /// Reads that may find nothing, and whether that was for lack of rights.

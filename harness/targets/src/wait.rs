@@ -63,7 +63,7 @@ fn cause_of_end(output: &str) -> &str {
 
 /// The error of a cluster whose nodes all run, but did not become usable in time.
 #[derive(Debug, thiserror::Error)]
-#[error("{cluster} was not usable within {} s ({})", waited.as_secs(), describe(missing))]
+#[error("{cluster} was not ready within {} s ({})", waited.as_secs(), describe(missing))]
 struct NotUsable {
     cluster: String,
     waited: Duration,
@@ -96,7 +96,7 @@ impl Cluster {
         for (address, why) in &hang.missing {
             let i = self.nodes.iter().position(|node| node.address == *address).context("an unknown node hangs")?;
             self.stop_node(i).await?;
-            self.start_again(i, &format!("hangs in its start ({why})"), progress).await?;
+            self.start_again(i, &format!("hangs during start-up ({why})"), progress).await?;
         }
         let lost = begun.elapsed();
         self.wait_members(group, limit, progress).await.context("the second start failed too")?;
@@ -105,7 +105,7 @@ impl Cluster {
 
     /// Repeats the failed start of a real node that is stopped, and says so on the screen and in the description of the node.
     async fn start_again(&mut self, i: usize, why: &str, progress: &dyn Progress) -> anyhow::Result<()> {
-        progress.line(&format!("{} of {} {why}; it is started again", self.node(i)?.address, self.target));
+        progress.line(&format!("{} of {} {why}, so it is started again", self.node(i)?.address, self.target));
         if let Some(node) = self.nodes.get_mut(i).filter(|node| !node.launch.ends_with(STARTED_AGAIN)) {
             node.launch.push_str(STARTED_AGAIN);
         }
@@ -153,14 +153,14 @@ impl Cluster {
                 return Ok(waited);
             };
             let up = nodes.len().saturating_sub(missing.len());
-            progress.status(&format!("{what}: {up} of {} nodes usable ({first}: {why})", nodes.len()));
+            progress.status(&format!("{what}: {up} of {} nodes ready ({first}: {why})", nodes.len()));
             if let Some((i, how, output)) = self.ended().await {
                 if retries >= START_RETRIES_MAX || !output.contains(NO_LEADER) {
                     return self.has_ended(i, &how, &output);
                 }
                 retries += 1;
                 self.stop_node(i).await?;
-                self.start_again(i, "found no leader in its start", progress).await?;
+                self.start_again(i, "found no leader during start-up", progress).await?;
                 continue;
             }
             patience =
@@ -196,7 +196,7 @@ impl Cluster {
             };
             if watch.hangs(i, start) {
                 self.kill_node(i).await?;
-                self.start_again(i, "hangs in its start", progress).await?;
+                self.start_again(i, "hangs during start-up", progress).await?;
             }
         }
         Ok(())
@@ -213,7 +213,7 @@ impl Cluster {
                 return self.has_ended(i, &how, &output);
             }
             self.stop_node(i).await?;
-            self.start_again(i, "found no leader in its start", progress).await?;
+            self.start_again(i, "found no leader during start-up", progress).await?;
         }
         Ok(())
     }
@@ -222,7 +222,7 @@ impl Cluster {
         let lines: Vec<&str> = output.lines().collect();
         let said = secrets::masked(&lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"));
         let cause = secrets::masked(cause_of_end(output));
-        bail!("{} at {} ended by itself ({how}): {cause}\n{said}", self.target, self.node(i)?.address)
+        bail!("{}: the node {} exited unexpectedly ({how}): {cause}\n{said}", self.target, self.node(i)?.address)
     }
 
     /// A node that should run and has ended: its position, how it ended, and its output.
@@ -272,7 +272,7 @@ impl Cluster {
         for console in official.map(|node| console_of(&node.address)) {
             while let Err(error) = tokio::net::TcpStream::connect(&console).await {
                 if begun.elapsed() > limit {
-                    bail!("the console at {console} does not listen after {} s: {error}", limit.as_secs());
+                    bail!("the console at {console} is not listening after {} s: {error}", limit.as_secs());
                 }
                 tokio::time::sleep(poll_interval(begun.elapsed())).await;
             }

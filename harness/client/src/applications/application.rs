@@ -87,13 +87,13 @@ impl Application {
     pub(super) fn lack(&self, phase: Phase, lists: &[Vec<u16>]) -> Option<String> {
         let of_list = |it: &Subscription| {
             let (known, right) = (it.list.lock(), lists.get(usize::from(it.service))?);
-            let Some((_, ports)) = &*known else { return Some(format!("has no list of {}", it.name)) };
+            let Some((_, ports)) = &*known else { return Some(format!("has no instance list for {}", it.name)) };
             let only_in = |one: &[u16], other: &[u16]| one.iter().filter(|it| other.binary_search(it).is_err()).count();
             let (missing, extra) = (ports != right).then(|| (only_in(right, ports), only_in(ports, right)))?;
-            Some(format!("lacks {missing} instances of {}, and has {extra} too many", it.name))
+            Some(format!("is missing {missing} instances of {}, and has {extra} that should be gone", it.name))
         };
         let is_current = *self.has_change.lock() == Some(phase >= Phase::Configuration);
-        let of_content = || (!is_current).then(|| "does not follow the shared configuration".to_owned());
-        self.subscriptions.iter().find_map(of_list).or_else(of_content).map(|it| format!("one {it}"))
+        let of_content = || (!is_current).then(|| "does not have the current shared configuration".to_owned());
+        self.subscriptions.iter().find_map(of_list).or_else(of_content).map(|it| format!("one application {it}"))
     }
 }

@@ -26,8 +26,8 @@ pub(super) fn read(bytes: &[u8], body: &mut Vec<u8>) -> Result<Option<Answer>, &
     body.clear();
     let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut head = httparse::Response::new(&mut headers);
-    let Status::Complete(start) = head.parse(bytes).map_err(|_| "an unreadable head")? else {
-        return if bytes.len() > HEAD_BYTES_MAX { Err("an endless head") } else { Ok(None) };
+    let Status::Complete(start) = head.parse(bytes).map_err(|_| "a response with unreadable headers")? else {
+        return if bytes.len() > HEAD_BYTES_MAX { Err("a response whose headers do not end") } else { Ok(None) };
     };
     let status = head.code.ok_or("no status")?;
     let rest = bytes.get(start..).unwrap_or_default();
@@ -49,7 +49,7 @@ pub(super) fn read(bytes: &[u8], body: &mut Vec<u8>) -> Result<Option<Answer>, &
             body.extend_from_slice(it);
             length
         }),
-        (false, None) => return Err("an answer without a length"),
+        (false, None) => return Err("a response without a length"),
     };
     Ok(used.map(|used| Answer { status, length: start + used, is_last }))
 }

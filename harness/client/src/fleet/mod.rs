@@ -317,8 +317,8 @@ impl Fleet {
             let stalled = self.began.elapsed().saturating_sub(self.changed);
             let (limit, why) = (STALL_LIMIT.as_secs(), self.refusal.as_deref().unwrap_or("no answer"));
             ensure!(stalled < STALL_LIMIT, "no registration succeeded for {limit} s: {why}");
-            ensure!(self.access.denial().is_none(), "a node forbade a request");
-            ensure!(!is_over(), "the time was used up");
+            ensure!(self.access.denial().is_none(), "a node refused a request as forbidden");
+            ensure!(!is_over(), "the time limit was reached");
         }
         Ok(())
     }

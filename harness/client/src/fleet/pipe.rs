@@ -93,7 +93,7 @@ impl Pipe {
     pub(super) fn exchange(&mut self, now: Duration, mut ended: impl FnMut(Request, End<'_>)) {
         let Some(oldest) = self.in_flight.front() else { return };
         if now.saturating_sub(oldest.sent) > CALL_LIMIT {
-            return self.fail("no answer in time", &mut ended);
+            return self.fail("no response in time", &mut ended);
         }
         if let Err(error) = self.write().and_then(|()| self.read()) {
             // Answers that arrived before the error still count.
@@ -136,7 +136,7 @@ impl Pipe {
         loop {
             if self.filled == self.incoming.len() {
                 if self.filled >= ANSWER_BYTES_MAX {
-                    return Err(io::Error::other("a larger answer than expected"));
+                    return Err(io::Error::other("a larger response than expected"));
                 }
                 self.incoming.resize(self.filled * 2, 0);
             }
@@ -164,7 +164,7 @@ impl Pipe {
         while at < self.filled && !is_last {
             let bytes = self.incoming.get(at..self.filled).unwrap_or_default();
             let Some(answer) = answer::read(bytes, &mut self.body)? else { break };
-            let request = self.in_flight.pop_front().ok_or("an answer without a request")?;
+            let request = self.in_flight.pop_front().ok_or("a response without a request")?;
             ended(request, End::Answered(answer.status, &self.body));
             self.answers += 1;
             at += answer.length;

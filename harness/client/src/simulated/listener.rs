@@ -70,7 +70,7 @@ impl Listener {
                     return pushed(connection, stream, data_id).await?.ok_or_else(|| ClientError::Broken {
                         address: self.node.address().to_owned(),
                         target: "a listener".to_owned(),
-                        reason: "the node has ended it".to_owned(),
+                        reason: "the node ended the listener's connection".to_owned(),
                     });
                 }
                 sleep(PAUSE).await;

@@ -76,7 +76,7 @@ impl PushSocket {
         let what = "a UDP port for pushes";
         let route = UdpSocket::bind("0.0.0.0:0").await.context(what)?;
         // `connect` sends nothing; it only selects the route.
-        route.connect(node).await.with_context(|| format!("the way to {node}"))?;
+        route.connect(node).await.with_context(|| format!("the route to {node}"))?;
         let ip = route.local_addr().context(what)?.ip();
         Self::bind(ip).await.context(what)
     }

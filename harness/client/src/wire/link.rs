@@ -157,7 +157,7 @@ impl Link {
                 return Ok(answer.into());
             }
             if self.is_ended {
-                let early = || io::Error::new(io::ErrorKind::UnexpectedEof, "closed before the answer was complete");
+                let early = || io::Error::new(io::ErrorKind::UnexpectedEof, "closed before the response was complete");
                 return self.parser.close().map(Response::from).ok_or_else(|| self.broken(early()));
             }
             self.advance().await?;

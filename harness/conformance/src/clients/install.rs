@@ -64,7 +64,7 @@ pub(super) fn install(sdk: Sdk, runtime: String, guard: &Guard, progress: &dyn P
     let dir = parent.join(format!("{sdk}-{}", fingerprint(sdk, &runtime)));
     let _lock = lock(&parent.join(format!("{sdk}.lock")), &format!("the {sdk} client"), progress)?;
     if !dir.is_dir() {
-        progress.line(&format!("installing the {sdk} client ({}), once", sdk.package()));
+        progress.line(&format!("installing the {sdk} client {} (needed only once)", sdk.package()));
         let fresh = tempfile::Builder::new()
             .prefix(&format!(".{sdk}-"))
             .tempdir_in(&parent)
@@ -153,7 +153,7 @@ fn run(dir: &Path, guard: &Guard, program: &str, args: &[&str], env: &[(&str, &s
             break status;
         }
         if Instant::now() > deadline {
-            bail!("`{program}` was not done within {} s", TOOL_LIMIT.as_secs());
+            bail!("`{program}` did not finish within {} s", TOOL_LIMIT.as_secs());
         }
         std::thread::sleep(Duration::from_millis(50));
     };

@@ -111,8 +111,8 @@ pub(crate) fn judge(visits: &[Visit]) -> (Vec<CaseResult>, Vec<ClientRun>) {
 fn case(visit: &Visit, step: &Step, outcome: Outcome, reason: String) -> CaseResult {
     let Visit { sdk, pair, .. } = visit;
     let nodes = match (&pair.direction, pair.write == pair.subscribe) {
-        (Some(direction), _) => format!(", written to and subscribed to: {direction}"),
-        (None, false) => ", subscribed to another node than the one written to".to_owned(),
+        (Some(direction), _) => format!(", node written to and node subscribed to: {direction}"),
+        (None, false) => ", subscribed on a different node than the one written to".to_owned(),
         (None, true) => String::new(),
     };
     CaseResult {
@@ -133,7 +133,7 @@ fn verdict(visit: &Visit, reference: Option<&Visit>, step: &Step) -> (Outcome, S
         Err(unable) => return (unable.outcome, unable.reason.clone()),
     };
     if visit.with_logins && [BEATS, ACKS.name, NOTHING_LEFT.name].contains(&step.name) {
-        return (Outcome::Skip, "the harness does not look at servers with authentication".to_owned());
+        return (Outcome::Skip, "the harness cannot check this on servers with authentication enabled".to_owned());
     }
     match step.name {
         name if name == PUSH.name => push(visit),
@@ -166,19 +166,19 @@ fn reported(visit: &Visit, reference: Option<&Line>, line: &Line) -> (Outcome, S
         && line.ok
         && let Err(why) = &visit.control
     {
-        let reason = format!("staying proves nothing: an instance without heartbeats was not removed ({why})");
+        let reason = format!("the result proves nothing, because an instance without heartbeats was not removed either ({why})");
         return (Outcome::Error, reason);
     }
     let differs = reference.filter(|it| it.skip.is_none()).and_then(|it| difference("", &it.saw, &line.saw));
     match (line.ok, reference.map(|it| it.ok), differs) {
-        (true, Some(true), Some(difference)) => (Outcome::Fail, format!("on real Nacos {difference}")),
+        (true, Some(true), Some(difference)) => (Outcome::Fail, format!("on Nacos {difference}")),
         (true, _, _) => pass(),
         (false, Some(false), None) if !visit.is_reference => {
-            (Outcome::Skip, format!("fails on real Nacos too: {}", cut(&line.detail)))
+            (Outcome::Skip, format!("fails on Nacos too: {}", cut(&line.detail)))
         }
         (false, _, _) => {
             let saw = if line.saw.is_null() { String::new() } else { format!("; saw {}", cut(&line.saw.to_string())) };
-            let detail = if line.detail.is_empty() { "not as the script wants it" } else { &line.detail };
+            let detail = if line.detail.is_empty() { "the result is not what the script expects" } else { &line.detail };
             (Outcome::Fail, format!("{}{saw}", cut(detail)))
         }
     }
@@ -190,7 +190,7 @@ fn push(visit: &Visit) -> (Outcome, String) {
     }
     let ways: Vec<Way> = CHANGES.iter().filter_map(|step| visit.line(step)?.way).collect();
     if ways.is_empty() {
-        return (Outcome::Error, "the subscriber was told of no change".to_owned());
+        return (Outcome::Error, "the subscriber was not notified of any change".to_owned());
     }
     if ways.contains(&Way::Push) { pass() } else { (Outcome::Fail, "every change was seen by polling".to_owned()) }
 }
@@ -201,10 +201,10 @@ fn acks(visit: &Visit) -> (Outcome, String) {
     }
     match &visit.acks {
         Err(why) => (Outcome::Error, why.clone()),
-        Ok(Acks { sent, .. }) if *sent <= 0 => (Outcome::Fail, "the server counts no push".to_owned()),
+        Ok(Acks { sent, .. }) if *sent <= 0 => (Outcome::Fail, "the server reports that it sent no push".to_owned()),
         Ok(Acks { sent, acknowledged }) if acknowledged < sent => {
             let missing = sent - acknowledged;
-            let reason = format!("{missing} of {sent} pushes to the programs that ran together were not acknowledged");
+            let reason = format!("{missing} of {sent} pushes to the concurrently running programs were not acknowledged");
             (Outcome::Fail, reason)
         }
         Ok(_) => pass(),
@@ -215,13 +215,13 @@ fn left(visit: &Visit) -> (Outcome, String) {
     match &visit.left {
         Err(why) => (Outcome::Error, why.clone()),
         Ok(left) if left.is_empty() => pass(),
-        Ok(left) => (Outcome::Fail, format!("instances are left: {}", left.join(", "))),
+        Ok(left) => (Outcome::Fail, format!("instances remain: {}", left.join(", "))),
     }
 }
 
 /// Describes the first difference between two values: its path, the expected and the observed value.
 fn difference(at: &str, expected: &Value, observed: &Value) -> Option<String> {
-    let place = if at.is_empty() { "the whole" } else { at };
+    let place = if at.is_empty() { "the whole value" } else { at };
     match (expected, observed) {
         (Value::Object(left), Value::Object(right)) => {
             let names = left.keys().chain(right.keys().filter(|name| !left.contains_key(*name)));
@@ -239,7 +239,7 @@ fn difference(at: &str, expected: &Value, observed: &Value) -> Option<String> {
         _ if expected == observed => None,
         _ => {
             let (expected, observed) = (cut(&expected.to_string()), cut(&observed.to_string()));
-            Some(format!("{place} is {expected}, here {observed}"))
+            Some(format!("{place} is {expected}, but here it is {observed}"))
         }
     }
 }

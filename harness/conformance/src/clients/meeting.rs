@@ -87,7 +87,7 @@ impl Meeting<'_> {
         let told_after = between(known, moment(&found, "told"));
         let broken = [&registered, &found].into_iter().find_map(|it| it.as_ref().err().cloned());
         let judged = |after: Option<f64>, limit: f64| match after {
-            Some(ms) if ms > limit => (Outcome::Fail, format!("after {ms:.0} ms, where {limit} ms are allowed")),
+            Some(ms) if ms > limit => (Outcome::Fail, format!("after {ms:.0} ms, but the limit is {limit} ms")),
             Some(_) => (Outcome::Pass, String::new()),
             None => (Outcome::Fail, broken.clone().unwrap_or_else(|| "not in time".to_owned())),
         };

@@ -78,7 +78,7 @@ pub(super) async fn run(installed: &Installed, errand: &Errand<'_>, dir: &Path, 
             // Programs exit with 1 after a failed step.
             Some(status) if matches!(status.code(), Some(0 | 1)) => break None,
             Some(status) => break Some(status.to_string()),
-            None if Instant::now() > deadline => break Some(format!("not done within {} s", LIMIT.as_secs())),
+            None if Instant::now() > deadline => break Some(format!("did not finish within {} s", LIMIT.as_secs())),
             None => tokio::time::sleep(Duration::from_millis(20)).await,
         }
     };

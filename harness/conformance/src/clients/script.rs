@@ -19,27 +19,27 @@ const fn step(name: &'static str, what: &'static str) -> Step {
 
 /// The steps of a program in order.
 pub(crate) const STEPS: [Step; 21] = [
-    step("connect", "make a client for each of the two nodes"),
-    step("subscribe", "subscribe at the one node to a service that does not exist yet"),
-    step("register", "register two instances at the other node, with weight, cluster, group and metadata"),
-    step("appear", "be told both"),
-    step("list", "list all instances at the node subscribed to"),
-    step("list-at-writer", "list all instances at the node written to"),
+    step("connect", "create a client for each of the two nodes"),
+    step("subscribe", "subscribe on one node to a service that does not exist yet"),
+    step("register", "register two instances on the other node, with weight, cluster, group and metadata"),
+    step("appear", "receive a notification with both instances"),
+    step("list", "list all instances on the node subscribed to"),
+    step("list-at-writer", "list all instances on the node written to"),
     step("select-cluster", "select the healthy instances of one cluster"),
     step("select-healthy", "select the healthy instances"),
     step("select-one", "select one healthy instance by weight"),
     step("services", "list the services of the group"),
     step("beats", "keep both instances healthy for 20 s by the client's own heartbeats"),
-    step("update", "give one another weight and other metadata"),
-    step("updated", "be told the new weight and metadata"),
-    step("deregister", "deregister one"),
-    step("gone", "be told that only the other is left"),
-    step("leave", "unsubscribe and deregister the other"),
-    step("large", "register one with 100 KB of metadata at a node that is not responsible, and list it at every node"),
+    step("update", "change the weight and metadata of one instance"),
+    step("updated", "receive a notification with the new weight and metadata"),
+    step("deregister", "deregister one instance"),
+    step("gone", "receive a notification that only the other instance is left"),
+    step("leave", "unsubscribe, and deregister the other instance"),
+    step("large", "register an instance with 100 KB of metadata on a node that is not its owner, and list it on every node"),
     step("config-publish", "publish a configuration"),
-    step("config-read", "read it at the other node"),
-    step("config-listen", "be told its new content at the other node"),
-    step("config-remove", "remove it, and read nothing at the other node"),
+    step("config-read", "read the configuration on the other node"),
+    step("config-listen", "receive a notification with its new content on the other node"),
+    step("config-remove", "remove the configuration, and check that the other node no longer serves it"),
 ];
 
 /// Beginning of the names of steps with configurations.
@@ -52,9 +52,9 @@ pub(crate) const CHANGES: [&str; 3] = ["appear", "updated", "gone"];
 pub(crate) const BEATS: &str = "beats";
 
 /// Additional verdict of the harness on UDP pushes.
-pub(crate) const PUSH: Step = step("push", "be told of at least one change by a UDP push");
+pub(crate) const PUSH: Step = step("push", "receive at least one change by a UDP push");
 /// Additional verdict of the harness on acknowledgements.
-pub(crate) const ACKS: Step = step("acks", "acknowledge every push: the server counts none that is not");
+pub(crate) const ACKS: Step = step("acks", "acknowledge every push, so that the server counts no unacknowledged push");
 /// Additional verdict of the harness on leftover instances.
 pub(crate) const NOTHING_LEFT: Step = step("nothing-left", "leave no instance behind on any node");
 

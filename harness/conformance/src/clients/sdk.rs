@@ -11,21 +11,21 @@ named! {
     /// An official client.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, ValueEnum)]
     pub enum Sdk {
-        /// The Java client of the HTTP generation
+        /// The Java client that uses HTTP
         Java = "java",
-        /// The Go SDK of the HTTP generation
+        /// The Go SDK that uses HTTP
         Go = "go",
-        /// The Python SDK of the HTTP generation
+        /// The Python SDK that uses HTTP
         Python = "python",
         /// The Node SDK
         Node = "node",
-        /// The Java client 2.x, which speaks gRPC
+        /// The Java client 2.x, which uses gRPC
         Java2 = "java2",
-        /// The Java client 3.x, which speaks gRPC
+        /// The Java client 3.x, which uses gRPC
         Java3 = "java3",
-        /// The Go SDK that speaks gRPC
+        /// The Go SDK that uses gRPC
         Go2 = "go2",
-        /// The Python SDK that speaks gRPC
+        /// The Python SDK that uses gRPC
         Python3 = "python3",
     }
 }
@@ -64,8 +64,8 @@ impl Sdk {
     /// Why the client listens for no UDP pushes. `None` if it does.
     pub(crate) fn without_push(self) -> Option<&'static str> {
         match self {
-            Self::Python => Some("this client has no push receiver: it polls"),
-            it if it.speaks_grpc() => Some("this client is told over its connection"),
+            Self::Python => Some("this client does not receive pushes; it polls"),
+            it if it.speaks_grpc() => Some("this client is notified over its connection"),
             _ => None,
         }
     }

@@ -35,7 +35,7 @@ const GROUP: &str = "clients";
 const NAMES_TRIED: usize = 100;
 
 /// Name of the reference in a run without real Nacos.
-const OWN_WORD: &str = "what the clients' script wants";
+const OWN_WORD: &str = "the expectations of the client script";
 
 /// Clients and targets of a run.
 #[derive(Debug)]
@@ -147,7 +147,7 @@ impl Stage<'_> {
         match self.started(target, &folder).await {
             Ok(visited) => visited,
             Err(error) => {
-                let what = format!("official clients at {target}");
+                let what = format!("official clients on {target}");
                 // The lines after the first are log output.
                 let reason = format!("{error:#}").lines().next().unwrap_or_default().to_owned();
                 let skipped = Some(Skipped { what, reason });
@@ -198,7 +198,7 @@ impl Stage<'_> {
         let has_context = cluster.nodes.iter().all(|node| node.context_path == CONTEXT);
         match (ready(Sdk::Java), ready(Sdk::Java3)) {
             (Some(older), Some(newer)) if has_context && !self.session.with_logins => {
-                self.session.launch.progress.status(&format!("{}: both Java clients meet", cluster.target));
+                self.session.launch.progress.status(&format!("{}: testing both Java clients together", cluster.target));
                 let stamp = format!("{}-{folder}", self.session.stamp);
                 let clients = [older, newer];
                 let meeting =
@@ -256,7 +256,7 @@ impl Stage<'_> {
             Err(why) => return unable(why.clone()),
         };
         if [write, subscribe].iter().any(|node| node.context_path != CONTEXT) {
-            let reason = format!("official clients take the context path {CONTEXT} for granted");
+            let reason = format!("official clients require the context path {CONTEXT}");
             return unable(Unable { outcome: Outcome::Skip, reason });
         }
         let is_served = |node: &&Node| !sdk.speaks_grpc() || node.serves_grpc();
@@ -307,7 +307,7 @@ impl Stage<'_> {
             ran: Err(why),
             with_logins: self.session.with_logins,
             control: Ok(()),
-            acks: Err("nobody looked".to_owned()),
+            acks: Err("it was not checked".to_owned()),
             left: Ok(Vec::new()),
         }
     }

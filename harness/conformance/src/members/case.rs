@@ -126,16 +126,16 @@ pub fn load(dir: &Path) -> Result<Vec<WireFile>> {
     files.sort_by_key(|file| file.order);
     let mut seen = BTreeSet::new();
     for case in files.iter().flat_map(|file| &file.cases) {
-        ensure!(seen.insert(&case.id), "{}: case {} is there twice", dir.display(), case.id);
+        ensure!(seen.insert(&case.id), "{}: case {} is defined twice", dir.display(), case.id);
     }
     Ok(files)
 }
 
 fn check(case: &Case) -> Result<()> {
     case.check_alone()?;
-    ensure!(case.raw.is_empty(), "is `raw`, and members hand on whole requests");
+    ensure!(case.raw.is_empty(), "is `raw`, but members forward only whole requests");
     ensure!(case.cluster.is_none(), "has a `cluster` table, and is asked nowhere else");
-    ensure!(case.every.is_none_or(|every| (0.5..=60.0).contains(&every)), "is sent `every` … s?");
+    ensure!(case.every.is_none_or(|every| (0.5..=60.0).contains(&every)), "has an invalid `every`");
     if let Some(wire) = &case.wire {
         ensure!(wire.within.is_finite() && (0.0..=60.0).contains(&wire.within), "watches for {} s", wire.within);
         ensure!(wire.count > 0 || wire.within > 0.0, "expects nothing and does not watch for it (`within`)");
@@ -150,7 +150,7 @@ fn check_kept(case: &Case, roles: SubjectRoles) -> Result<()> {
     for kept in &case.kept {
         let known =
             roles != SubjectRoles::Traffic && roles.assignments([0, 1], 2).iter().any(|(name, _)| *name == kept.at);
-        ensure!(known, "keeps a difference at `{}`, where it is not judged", kept.at);
+        ensure!(known, "declares an intentional difference for `{}`, where the case is not compared", kept.at);
         ensure!(kept.contains.is_empty(), "keeps a difference that only `contains` something");
     }
     Ok(())

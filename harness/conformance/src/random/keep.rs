@@ -56,7 +56,7 @@ pub(crate) fn steps(shrunk: &Shrunk) -> Vec<Operation> {
 /// # Errors
 /// When the file cannot be written.
 pub(crate) fn write(shrunk: &Shrunk, origin: Origin, folder: &Path) -> Result<PathBuf> {
-    std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+    std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     let path = folder.join(format!("{}.toml", origin.name()));
     let text = format!("{}{}", head(), cases(shrunk, origin));
     std::fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
@@ -116,8 +116,8 @@ pub(crate) fn cases(shrunk: &Shrunk, origin: Origin) -> String {
 /// When the file was not written by [`write()`], a case gets no answer, or a file cannot be written.
 pub async fn keep(file: &Path, reference: &Cluster, version: &str, compat: &Path) -> Result<usize> {
     let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let Some(cases) = text.strip_prefix(head()) else { bail!("{} is no case file of --random", file.display()) };
-    let alone = tempfile::tempdir().context("cannot make a folder")?;
+    let Some(cases) = text.strip_prefix(head()) else { bail!("{} is not a case file from `tandem conform random`", file.display()) };
+    let alone = tempfile::tempdir().context("cannot create a directory")?;
     std::fs::write(alone.path().join("one.toml"), &text).context("cannot write the cases")?;
     let set = CaseSet::load(alone.path())?;
     let fixture = Fixture::open().await.context("cannot open a port for health checks")?;

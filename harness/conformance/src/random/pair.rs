@@ -102,7 +102,7 @@ impl Pair {
             );
             let expected = match expected {
                 Ok(answer) => answer,
-                Err(error) => return Shown::Unknown(format!("the reference gave no answer: {error}")),
+                Err(error) => return Shown::Unknown(format!("the reference did not respond: {error}")),
             };
             let differs = |text, expected, observed| {
                 let operation = operation.clone();

@@ -125,7 +125,7 @@ fn plain(value: &Value) -> String {
 async fn read(place: &Place) -> Result<Value> {
     let operation = Operation::read("/nacos/v1/ns/operator/switches", &[]);
     let body = ask(place, &operation).await?;
-    serde_json::from_slice(&body).with_context(|| format!("{} shows switches that are not JSON", place.asked()))
+    serde_json::from_slice(&body).with_context(|| format!("{} does not return its switches as JSON", place.asked()))
 }
 
 /// One entry for good: a change that only this node makes (`debug=true`) is undone with the next one that all make.
@@ -142,5 +142,5 @@ async fn set(place: &Place, entry: &str, value: &str) -> Result<()> {
 async fn ask(place: &Place, operation: &Operation) -> Result<Vec<u8>> {
     let case = operation.case("switches", "");
     let answer = wire::exchange(place.asked(), &request(&case, place), &Limits::default()).await;
-    Ok(answer.with_context(|| format!("cannot ask {} for its switches", place.asked()))?.body)
+    Ok(answer.with_context(|| format!("cannot read the switches of {}", place.asked()))?.body)
 }

@@ -135,7 +135,7 @@ impl AccessLog {
     pub(crate) fn notes(&self) -> Vec<String> {
         let Self { lines, unreadable, beyond_limits, .. } = self;
         let beyond =
-            if *beyond_limits > 0 { format!(", {beyond_limits} reads beyond the limits") } else { String::new() };
+            if *beyond_limits > 0 { format!(", {beyond_limits} reads skipped because of the limits") } else { String::new() };
         let summary = format!(
             "Access log: {lines} lines, {} distinct reads, {unreadable} unreadable lines{beyond}",
             self.reads.len()
@@ -143,8 +143,8 @@ impl AccessLog {
         let unsent =
             self.unsent.iter().map(|((method, path), count)| match (path.is_empty(), is_served(method, path)) {
                 (true, _) => format!("Not sent: {count} requests to other paths"),
-                (_, true) => format!("Not sent: {count} × {method} {path}; Tandem serves it"),
-                (_, false) => format!("Not sent: {count} × {method} {path}; Tandem does NOT serve it"),
+                (_, true) => format!("Not sent: {count} × {method} {path}; Tandem supports this endpoint"),
+                (_, false) => format!("Not sent: {count} × {method} {path}; Tandem does NOT support this endpoint"),
             });
         [summary].into_iter().chain(unsent).collect()
     }

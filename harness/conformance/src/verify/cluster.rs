@@ -65,7 +65,7 @@ impl Reader {
             reading.add(
                 Kind::GrpcPort,
                 "for gRPC clients",
-                if takes_clients { "takes clients" } else { "takes no clients" },
+                if takes_clients { "accepts clients" } else { "does not accept clients" },
             );
         }
         Ok(reading)

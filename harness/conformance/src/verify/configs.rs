@@ -98,7 +98,7 @@ impl Reader {
             (200, _) if is_grpc => Ok(Some(Served::of_fields(&json))),
             (200, _) if !is_of_v3 => Ok(Some(Served::of_headers(reply))),
             (404, _) if !is_of_v3 => Ok(None),
-            (status, _) => bail!("{key} gets the status {status}: {}", excerpt(&String::from_utf8_lossy(&reply.body))),
+            (status, _) => bail!("reading {key} returns status {status}: {}", excerpt(&String::from_utf8_lossy(&reply.body))),
         }
     }
 
@@ -118,7 +118,7 @@ impl Reader {
         let reply = if is_grpc { self.by_grpc(key, None).await? } else { self.send(self.client_call(key)?).await? };
         match self.understood(key, reply, is_grpc)? {
             Some(served) if served.is_beta && is_apart => {
-                bail!("{key} has a beta release for this host, which hides its content")
+                bail!("{key} has a beta release for this host, so its regular content cannot be read")
             }
             Some(served) if served.is_beta => self.served_to(key, OUTSIDER).await,
             served => Ok(served),
@@ -179,7 +179,7 @@ impl Reader {
             if let Some(address) = addresses.split(',').find_map(|it| it.trim().parse::<IpAddr>().ok()) {
                 let got = self.served_to(key, address).await?.map(|it| it.content);
                 if got.as_deref() != Some(content.as_bytes()) {
-                    value += &format!(", but they get {}", got.map_or("nothing".to_owned(), |it| self.describe(&it)));
+                    value += &format!(", but these clients receive {}", got.map_or("nothing".to_owned(), |it| self.describe(&it)));
                 }
             }
             reading.add(Kind::GrayRelease, format_args!("beta of {key}"), value);

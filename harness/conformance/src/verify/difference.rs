@@ -12,13 +12,14 @@ use super::reader::Reader;
 use super::suspect::Track;
 
 /// What it means that nodes are standalone.
-pub(super) const NO_CLUSTER: &str = "These nodes are no cluster: a standalone node learns of no change on another node, even if they \
-    share a database";
+pub(super) const NO_CLUSTER: &str = "These nodes do not form a cluster: a standalone node is not notified of changes \
+    on another node, even if they share a database";
 
-const WITHOUT_LEADER: &str = "The node knows no leader, so persistent writes fail there. A majority of the Raft group is down or cut \
-    off (port 7848), or the group still has former addresses.";
+const WITHOUT_LEADER: &str = "The node knows no leader, so persistent writes fail on it. A majority of the Raft group \
+    is down or unreachable (port 7848), or the group still has the members' previous addresses.";
 
-const STANDALONE_WITHOUT_LEADER: &str = "The node knows no leader, so persistent writes fail there. Its data folder may come from a node with another address.";
+const STANDALONE_WITHOUT_LEADER: &str = "The node knows no leader, so persistent writes fail on it. Its data \
+    directory may come from a node with a different address.";
 
 /// An item that nodes serve differently.
 #[derive(Debug)]
@@ -73,15 +74,17 @@ impl Difference {
         let back_ms = row.copy_ms.zip(row.modified_ms).map(|(copy, row)| copy.saturating_sub(row)).filter(|it| *it > 0);
         let cause = match back_ms {
             Some(ms) => format!(
-                "The row is dated {:#} before the node's copy, so the node ignores it. The database was restored, or the nodes' \
-                 clocks or time zones differ. Restart the node.",
+                "The database row is {:#} older than the node's copy, so the node ignores it. The database was \
+                 restored, or the nodes' clocks or time zones differ. Restart the node.",
                 SignedDuration::from_secs((ms + 999) / 1000)
             ),
             None if row.value.is_none() => {
-                "The row is gone: the database was restored or edited, or the node has missed a deletion. Restart the node.".to_owned()
+                "The database row no longer exists: the database was restored or edited, or the node has missed a \
+                 deletion. Restart the node.".to_owned()
             }
             None => {
-                "The node has missed a change, or the database was restored or edited. Publish it again, or restart the node."
+                "The node has missed a change, or the database was restored or edited. Publish the configuration \
+                 again, or restart the node."
                     .to_owned()
             }
         };
@@ -107,7 +110,7 @@ impl Difference {
 
     /// The item and the nodes, which name a difference from one comparison to the next.
     pub fn subject(&self) -> String {
-        format!("{} differs at {}", self.item, self.at.join(", "))
+        format!("{} differs on {}", self.item, self.at.join(", "))
     }
 
     /// The difference in one line, for a report.
@@ -129,13 +132,15 @@ impl fmt::Display for Difference {
 fn within_cluster(kind: Kind) -> &'static str {
     match kind {
         Kind::Member => {
-            "The member lists differ, or a port between members is blocked. Compare conf/cluster.conf, and the firewalls."
+            "The member lists differ, or a port between members is blocked. Compare conf/cluster.conf on the nodes, \
+             and check the firewalls."
         }
         Kind::Leader => {
             "The Raft group is split, or a node is cut off from it. Open the Raft port (7848) in both directions."
         }
         Kind::GrpcPort => {
-            "The node is starting, or its port is blocked. If that is not the HTTP port + 1000, add ?grpc=PORT to its URL."
+            "The node is starting, or its gRPC port is blocked. If its gRPC port is not the HTTP port + 1000, add \
+             ?grpc=PORT to its URL."
         }
         Kind::Namespace
         | Kind::Configuration
@@ -144,20 +149,22 @@ fn within_cluster(kind: Kind) -> &'static str {
         | Kind::Password
         | Kind::Role
         | Kind::Permission => {
-            "The nodes have different databases, or an embedded one is behind. Compare db.url, and look for a Raft leader."
+            "The nodes use different databases, or a node's embedded storage is behind. Compare db.url, and check \
+             that there is a Raft leader."
         }
         Kind::GrayRelease => {
-            "The node has missed the release, or is an official one, which shows those by labels only from 3.2.2 on and while \
-             its history has them. Publish it again, or end it."
+            "The node has missed the gray release, or it is a Nacos node. Nacos shows gray releases by label only from \
+             3.2.2 on, and only while its history contains them. Publish the release again, or stop it."
         }
         Kind::Switch | Kind::Service | Kind::ServiceSetting | Kind::PersistentInstance => {
             "The node has missed an entry of the Raft log, or a change of health. Repeat the change, or restart the node."
         }
         Kind::EphemeralInstance | Kind::Availability => {
-            "Replication to or from the node fails. Open its ports to the other members (8848, 9849); if they are open, restart it."
+            "Replication to or from the node fails. Open its ports to the other members (8848, 9849). If they are \
+             open, restart the node."
         }
         Kind::Request => {
-            "The nodes have different data or versions. Send this request to each, and compare the responses."
+            "The nodes have different data or versions. Send this request to each node, and compare the responses."
         }
     }
 }
@@ -167,8 +174,8 @@ fn between_clusters(kind: Kind) -> &'static str {
         Kind::User | Kind::Role | Kind::Permission => {
             "`tandem-server migrate` cannot copy users, roles and permissions. Create them again."
         }
-        Kind::Switch | Kind::Availability => "An operator has set it in one cluster only. Set it in the other, too.",
+        Kind::Switch | Kind::Availability => "An operator has set this in only one cluster. Set it in the other cluster too.",
         Kind::Request => within_cluster(kind),
-        _ => "It was not copied, or has changed since. Run `tandem-server migrate` again.",
+        _ => "The item was not copied, or has changed since the copy. Run `tandem-server migrate` again.",
     }
 }

@@ -141,7 +141,7 @@ impl Verification {
     }
 
     fn not_read(&mut self, topic: Topic, node: &str, reason: String) {
-        self.unread.entry(format!("{} at {node}", topic.name())).or_insert((0, reason)).0 += 1;
+        self.unread.entry(format!("{} on {node}", topic.name())).or_insert((0, reason)).0 += 1;
     }
 }
 
@@ -216,13 +216,13 @@ impl Comparison<'_> {
     fn without_api(&self, reader: &Reader) -> impl Iterator<Item = &'static str> {
         let is_basic = reader.dialect == Dialect::Basic;
         let parts = [
-            (Topic::GrayReleases, !reader.is_tandem, "tag releases that no Tandem node has: no API lists them"),
+            (Topic::GrayReleases, !reader.is_tandem, "tag releases that exist on no Tandem node, because no API lists them"),
             (
                 Topic::Listeners,
                 !reader.is_tandem,
-                "configurations without a row and a gRPC listener: no API lists them",
+                "configurations that have neither a database row nor a gRPC listener, because no API lists them",
             ),
-            (Topic::Instances, is_basic, "offline instances at r-nacos: no API lists them"),
+            (Topic::Instances, is_basic, "offline instances on r-nacos, because no API lists them"),
         ];
         let is_there = reader.lost().is_none();
         parts.into_iter().filter(move |(topic, applies, _)| is_there && *applies && self.wants(*topic)).map(|it| it.2)
@@ -352,7 +352,7 @@ impl Comparison<'_> {
             found.hidden.extend(hidden.map(|reason| format!("{}: {reason}", unit.topics()[0].name())));
             suspects.extend(Suspect::of(unit, &readings, &self.readers));
             if shown.elapsed() > Duration::from_millis(500) {
-                self.progress.status(&format!("read {done} of {total}; {} to read again", suspects.len()));
+                self.progress.status(&format!("read {done} of {total} items; {} will be read again", suspects.len()));
                 shown = Instant::now();
             }
         }
@@ -365,7 +365,7 @@ impl Comparison<'_> {
             if suspects.is_empty() {
                 return;
             }
-            self.progress.status(&format!("reading {} again, to see whether their differences last", suspects.len()));
+            self.progress.status(&format!("reading {} items again, to see whether their differences persist", suspects.len()));
             sleep(self.options.lasting.mul_f64(share)).await;
             let again = async |suspect: Suspect| {
                 let readings = self.read(&suspect.unit, true).await;

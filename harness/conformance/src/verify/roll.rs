@@ -23,7 +23,7 @@ use super::{Options, Verification};
 /// Most members of a cluster.
 const MEMBERS_MAX: usize = 256;
 
-const IF_NO_BALANCER: &str = "or add --no-balancer if the address leads to one node only";
+const IF_NO_BALANCER: &str = "or add --no-balancer if the address leads to a single node";
 
 /// The search for the nodes of a comparison.
 pub(super) struct Roll<'a> {
@@ -46,7 +46,7 @@ impl Roll<'_> {
         for (position, one) in all.iter().enumerate() {
             if let Some(other) = all.iter().take(position).find(|other| is_same_node(one, other)) {
                 let member = one.own_address().map(|address| format!(", the member {address}")).unwrap_or_default();
-                bail!("{} and {} are one node{member}", other.node.address, one.node.address);
+                bail!("{} and {} are the same node{member}", other.node.address, one.node.address);
             }
         }
         Ok(all)
@@ -67,7 +67,7 @@ impl Roll<'_> {
             let list = Vec::from_iter(addresses.iter().map(String::as_str)).join(", ");
             self.found
                 .remarks
-                .push(format!("{balancer} is a load balancer. It responds as {list}, which are compared instead"));
+                .push(format!("{balancer} is a load balancer. The nodes behind it are compared instead: {list}"));
             further.extend(addresses.iter().cloned());
             balancers.push((balancer, addresses));
         }
@@ -82,7 +82,7 @@ impl Roll<'_> {
             if !self.wants_members() || readers.iter().filter(is_behind).any(|reader| reader.is_standalone) {
                 self.found.not_examined(
                     &balancer,
-                    "no member list was read that would name all of them. Name every node".to_owned(),
+                    "no member list was read that would include all of these nodes. Specify every node".to_owned(),
                 );
             }
         }
@@ -156,7 +156,8 @@ impl Roll<'_> {
         match reader.identity.as_ref().map(Identity::address) {
             None => {
                 let reason = format!(
-                    "the server does not say which node it is, so a load balancer would go unnoticed. Use an administrator, {IF_NO_BALANCER}"
+                    "the server does not report which node it is, so a load balancer would go unnoticed. Log in as an \
+                     administrator, {IF_NO_BALANCER}"
                 );
                 self.found.not_examined(address, reason);
             }
@@ -169,7 +170,8 @@ impl Roll<'_> {
             Some(Some(own)) if is_same_socket(address, own).await => {}
             Some(Some(own)) => {
                 let reason = format!(
-                    "it leads to the standalone node {own}, and may be a load balancer. Name every node by its own address, {IF_NO_BALANCER}"
+                    "the address leads to the standalone node {own}, and may be a load balancer. Specify every node \
+                     by its own address, {IF_NO_BALANCER}"
                 );
                 self.found.not_examined(address, reason);
             }
@@ -196,8 +198,8 @@ pub(super) async fn confirm(readers: &[Reader], found: &mut Verification) {
 
 fn unaddressable(balancer: &str) -> String {
     format!(
-        "there is no verdict: {balancer} responds as different servers, as a load balancer does, and their own addresses are not known. \
-         Name every node by its own address"
+        "there is no verdict: different servers respond at {balancer}, so it seems to be a load balancer, and their \
+         own addresses are not known. Specify every node by its own address"
     )
 }
 

@@ -68,7 +68,7 @@ impl Reader {
                 ["path", "headers", "expectedResponseCode", "user", "pwd", "cmd"].map(|it| text(checker, &[it]));
             let port = port.map_or("each instance's port".to_owned(), |it| format!("port {it}"));
             let value =
-                format!("{kind} at {port}, details with {}", self.describe(details.join(" ").trim().as_bytes()));
+                format!("{kind} on {port}, details with {}", self.describe(details.join(" ").trim().as_bytes()));
             reading.add(Kind::ServiceSetting, format_args!("health check of {name}"), value);
         }
         let metadata = self.describe_fields(&cluster["metadata"]);

@@ -38,13 +38,13 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     }
     let mut finding = Finding::new(Check::Agreement);
     let (Some(healed), Some(calm)) = (history.healed(), history.began(Phase::Final)) else {
-        finding.unknown("the history does not come to its final phase");
+        finding.unknown("the history ends before the final phase");
         return Some(finding);
     };
     let registered = history.lifetimes.iter().filter(|it| !it.owed.is_empty()).count();
     for node in 0..history.nodes.len() {
         if history.is_watched_since(node, calm) {
-            finding.examined_of(registered, history.lifetimes.len(), "no registration of them was acknowledged");
+            finding.examined_of(registered, history.lifetimes.len(), "their registration was never acknowledged");
         }
         let (what, after) = match node_agrees(history, node, healed, calm.max(healed), &mut finding) {
             Some(after) => (AGREED, after),
@@ -67,15 +67,15 @@ fn node_agrees(history: &HistoryIndex<'_>, node: usize, healed: Us, calm: Us, fi
     let name = history.node_name(node);
     let looks = history.nodes.get(node)?;
     if !looks.answered().any(|it| it.1.sent >= healed) {
-        let says = || format!("{name} answers no look after the heal at {}", seconds(healed));
+        let says = || format!("{name} responded to no poll after the last fault ended at {}", seconds(healed));
         match looks.unanswered.iter().filter(|it| it.0 >= healed).map(|it| it.1).collect::<Vec<_>>().as_slice() {
-            [] => finding.unknown(format!("{name} was not looked at after the heal")),
+            [] => finding.unknown(format!("{name} was not polled after the last fault ended")),
             [_, ..] if history.is_official_beside_tandem(node) => finding.unanswered(history, node, says()),
             [first, .., last] => {
                 finding.of_tandem += u64::from(history.was_tandem(node, healed));
                 finding.violated(history, || (says(), vec![*first, *last]));
             }
-            [_] => finding.unknown(format!("{name} was looked at once after the heal, unanswered")),
+            [_] => finding.unknown(format!("{name} was polled only once after the last fault ended, and did not respond")),
         }
         return None;
     }
@@ -88,7 +88,7 @@ fn node_agrees(history: &HistoryIndex<'_>, node: usize, healed: Us, calm: Us, fi
             finding.unanswered(
                 history,
                 node,
-                format!("{name} gave no answer for service {service} in the final phase"),
+                format!("{name} did not respond for service {service} in the final phase"),
             );
             return None;
         }
@@ -109,7 +109,7 @@ fn node_agrees(history: &HistoryIndex<'_>, node: usize, healed: Us, calm: Us, fi
         && let Some((service, bad)) = last
     {
         let (after, limit) = (seconds(after), seconds(history.header.agree_within_us));
-        let how = format!("before it agreed {after} after the heal, where {limit} are allowed");
+        let how = format!("and converged only {after} after the fault ended (the limit is {limit})");
         disagrees(history, node, service, bad, finding, &how);
         weigh(history, node, is_judged, finding);
     }
@@ -128,7 +128,7 @@ fn between_faults(history: &HistoryIndex<'_>, finding: &mut Finding) {
                 Some((service, looks.iter().position(|it| judged(it) && wrong(history, node, service, it).is_some())?))
             });
             if let Some((service, bad)) = first {
-                let how = format!("more than {} after the heal and before the next fault", seconds(due - whole));
+                let how = format!("more than {} after a fault ended and before the next fault", seconds(due - whole));
                 disagrees(history, node, service, bad, finding, &how);
                 weigh(history, node, |it, _| judged(it), finding);
             }
@@ -202,7 +202,7 @@ fn last_looks_differ(history: &HistoryIndex<'_>, calm: Us, finding: &mut Finding
                 let (with, without) = if one.present.contains(local) { (first, node) } else { (node, first) };
                 let (with, without) = (history.node_name(with), history.node_name(without));
                 let says = format!(
-                    "in its last look {with} shows instance {instance} of service {service} and {without} does not"
+                    "in the last poll, {with} lists instance {instance} of service {service}, but {without} does not"
                 );
                 (says, vec![one.line, other.line])
             });
@@ -223,7 +223,8 @@ fn unhealthy_at_the_end(history: &HistoryIndex<'_>, calm: Us, finding: &mut Find
             finding.violated(history, || {
                 let (name, at, count) = (history.node_name(node), seconds(last.done), unhealthy.len());
                 let ack = history.last_ack(*first, last.sent);
-                let says = format!("{name} shows {count} instances of service {service} as unhealthy at {at}, e.g. {first}, whose client beats");
+                let says = format!("{name} lists {count} instances of service {service} as unhealthy at {at}, such as instance \
+                     {first}, whose client is sending heartbeats");
                 (says, ack.map(|it| it.1).into_iter().chain([last.line]).collect())
             });
         }

@@ -73,7 +73,7 @@ fn bound(history: &HistoryIndex<'_>, tallies: &Tallies, least: f64, finding: &mu
         if tally.share() < least {
             finding.violated(history, || {
                 let says = format!(
-                    "{} of {} operations were answered in phase {}, {:.2} % where {:.2} % are asked for",
+                    "{} of {} operations got a response in phase {}, which is {:.2} %, but {:.2} % are required",
                     tally.answered,
                     tally.all,
                     phase.name(),
@@ -91,7 +91,7 @@ fn bound(history: &HistoryIndex<'_>, tallies: &Tallies, least: f64, finding: &mu
 fn bound_latency(history: &HistoryIndex<'_>, finding: &mut Finding) {
     let limit = history.header.answered_within_us;
     let Some(begins) = history.began(Phase::During) else {
-        return finding.unknown("the history does not come to its faults");
+        return finding.unknown("the history ends before the first fault");
     };
     let mut waits = Vec::new();
     for (position, event) in history.events.iter().enumerate() {
@@ -107,7 +107,7 @@ fn bound_latency(history: &HistoryIndex<'_>, finding: &mut Finding) {
             finding.violated(history, || {
                 let answered = if op.ended == Ended::Failed { "not answered" } else { "answered" };
                 let says = format!(
-                    "an operation of client {} was {answered} after {:.1} s, where {:.1} s are allowed",
+                    "an operation of client {} was {answered} after {:.1} s, but the limit is {:.1} s",
                     op.instance,
                     ms(took) / 1000.0,
                     ms(limit) / 1000.0

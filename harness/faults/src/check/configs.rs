@@ -36,7 +36,7 @@ pub(super) fn published(history: &HistoryIndex<'_>, (_, publish): (Line, &Publis
     let Publish { config, node, response, done, .. } = publish;
     let change = content(publish).map_or_else(|| "its removal".to_owned(), |it| format!("{it:?}"));
     let (name, at) = (history.node_name_at(*node, *done), seconds(*done));
-    format!("configuration {config}: {name} answers {response:?} to {change} at {at}")
+    format!("configuration {config}: {name} responds with {response:?} to {change} at {at}")
 }
 
 /// All configurations by number.
@@ -70,7 +70,7 @@ pub(super) fn demand_last_reads(history: &HistoryIndex<'_>, configs: &[&Config<'
     let unread: BTreeSet<usize> =
         configs.iter().flat_map(|config| nodes().filter(|it| !config.last.contains_key(it))).collect();
     for node in unread {
-        finding.unknown(format!("{} did not answer for every configuration at the end", history.node_name(node)));
+        finding.unknown(format!("{} did not respond for every configuration at the end", history.node_name(node)));
     }
 }
 
@@ -84,7 +84,7 @@ pub(super) fn reads(history: &HistoryIndex<'_>, (_, read): (Line, &ConfigRead)) 
     let (content, at) = (content_name(read.content.as_deref()), seconds(read.done));
     let node = history.node_name_at(read.node, read.sent);
     if read.is_listener {
-        format!("the listener at {node} has {content} at {at}")
+        format!("the listener on {node} has {content} at {at}")
     } else {
         format!("{node} reads {content} at {at}")
     }

@@ -23,8 +23,8 @@ pub(super) fn timeline(history: &HistoryIndex<'_>) -> Vec<TimelineEvent> {
         .collect();
     all.extend(history.phases.iter().filter_map(|(at, phase)| {
         let event = match phase {
-            Phase::Before => "all instances are there",
-            Phase::Final => "nobody comes or goes any more",
+            Phase::Before => "all instances are registered",
+            Phase::Final => "clients stop joining and leaving",
             _ => return None,
         };
         Some(TimelineEvent { at_ms: ms(*at), event: event.to_owned(), until_ms: None })

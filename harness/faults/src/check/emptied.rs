@@ -28,7 +28,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         }
         finding.figures.push(Figure::new("a service shown empty", "ms", empty).at(node));
         if looks.answered().next().is_none() {
-            finding.unknown(format!("{} showed nothing at all", history.node_name(node)));
+            finding.unknown(format!("{} never returned an instance list", history.node_name(node)));
         }
     }
     pushes(history, &mut finding);
@@ -45,7 +45,7 @@ fn service_empties(
     let is_empty = |it: &Seen<'_>| it.present.is_empty() && it.short(history.settled).next().is_some();
     let after_first = looks.iter().skip_while(|it| it.present.is_empty()).skip(1);
     let due = after_first.filter(|it| it.owed() > 0 && history.phase_at(it.sent) != Phase::Fill).count();
-    finding.examined_of(due, looks.len(), "the service had no live client, or the node had not shown one yet");
+    finding.examined_of(due, looks.len(), "the service had no live client, or the node had not listed an instance of it yet");
     let mut times = Vec::new();
     let mut full: Option<Line> = None;
     let mut rest = looks.iter().peekable();
@@ -71,9 +71,9 @@ fn service_empties(
             let example = alive
                 .first()
                 .zip(ack)
-                .map(|(instance, (at, _))| format!(", e.g. instance {instance}, acknowledged at {}", seconds(at)));
+                .map(|(instance, (at, _))| format!(", such as instance {instance}, acknowledged at {}", seconds(at)));
             let says = format!(
-                "{} shows service {service} empty at {}, for {}, while clients keep {} alive{}",
+                "{} lists service {service} as empty at {}, for {}, although clients keep {} alive{}",
                 history.node_name_at(node, look.sent),
                 seconds(look.done),
                 seconds(length),
@@ -137,7 +137,8 @@ fn empty_push(history: &HistoryIndex<'_>, push: &Push, line: Line, finding: &mut
         let ack = history.last_ack(instance, push.at);
         let alive = ack.map(|it| format!(", acknowledged at {},", seconds(it.0))).unwrap_or_default();
         let says = format!(
-            "an empty service {} is pushed to subscriber {} at {} while instance {instance}{alive} is kept alive",
+            "an empty list for service {} is pushed to subscriber {} at {}, although instance {instance}{alive} is \
+             alive",
             push.service,
             push.subscriber,
             seconds(push.at)

@@ -49,7 +49,7 @@ pub(super) fn check(history: &HistoryIndex<'_>, mut finding: Finding) -> Finding
         operations.sort_by_key(|(_, op)| op.done);
         let tenures = tenures(operations);
         let grants = operations.iter().filter(|(_, op)| lease(op).is_some() && op.outcome == Outcome::Ok).count();
-        finding.examined_of(tenures.len(), grants, "the lock may have ended before its grant arrived");
+        finding.examined_of(tenures.len(), grants, "the lock may have expired before its grant arrived");
         has_tenure |= !tenures.is_empty();
         overlaps(history, &tenures, &mut finding);
         never_expired(history, operations, &mut finding);
@@ -65,7 +65,7 @@ pub(super) fn check(history: &HistoryIndex<'_>, mut finding: Finding) -> Finding
         finding.unknown("no lock was granted after the last fault");
     }
     if !has_tenure {
-        finding.unknown("no client has certainly held a lock");
+        finding.unknown("no client is known to have held a lock");
     }
     finding
 }
@@ -129,7 +129,7 @@ fn never_expired(history: &HistoryIndex<'_>, operations: &[Operation<'_>], findi
     if let Some((line, op, _)) = acquisitions().find(|it| it.1.outcome == Outcome::Value(None) && !is_explained(it.1)) {
         finding.violated(history, || {
             let (node, at) = (history.node_name(op.node), seconds(op.done));
-            (format!("lock {}: {node} refuses it at {at}, although nobody can hold it", op.register), vec![line])
+            (format!("lock {}: {node} refuses it at {at}, although no client can be holding it", op.register), vec![line])
         });
     }
 }

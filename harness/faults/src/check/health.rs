@@ -12,7 +12,7 @@ pub(super) fn problems_before_the_fault(history: &HistoryIndex<'_>) -> Vec<Strin
     let Some(first_fault) = history.faults.first().map(|spell| spell.fault.at) else { return Vec::new() };
     let of_nodes = (0..history.nodes.len()).filter_map(|node| problem_of_node(history, node, first_fault));
     let problems = failing_writes(history, first_fault).into_iter().chain(of_nodes);
-    problems.map(|problem| format!("the cluster was unwell before the fault: {problem}")).collect()
+    problems.map(|problem| format!("the cluster was unhealthy before the fault: {problem}")).collect()
 }
 
 /// The kinds of write of which more than half failed.
@@ -52,7 +52,7 @@ fn problem_of_node(history: &HistoryIndex<'_>, node: usize, first_fault: Us) -> 
     let has_answered = looks.answered().any(|(_, look)| full_load.contains(&look.sent));
     let has_failed = looks.unanswered.iter().any(|(sent, _)| full_load.contains(sent));
     if has_failed && !has_answered {
-        return Some(format!("{name} answered no query"));
+        return Some(format!("{name} responded to no query"));
     }
     // Where clients fall silent, `no-lost-instance` judges the instances that are missing before the fault.
     if history.header.clients_fall_silent {
@@ -60,5 +60,5 @@ fn problem_of_node(history: &HistoryIndex<'_>, node: usize, first_fault: Us) -> 
     }
     let last_looks = looks.services.iter().filter_map(|looks| looks.iter().rfind(|look| look.done < first_fault));
     let missing: usize = last_looks.map(|look| look.short(VISIBLE_WITHIN).count()).sum();
-    (missing > 0).then(|| format!("{name} lacked {missing} of the live instances"))
+    (missing > 0).then(|| format!("{name} was missing {missing} of the live instances"))
 }

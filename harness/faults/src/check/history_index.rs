@@ -317,18 +317,18 @@ pub(super) fn node_of(event: &Event) -> Option<usize> {
 
 fn describe(event: &Event) -> String {
     match event {
-        Event::Run(header) => format!("{} at {}", header.scenario, header.target),
+        Event::Run(header) => format!("{} on {}", header.scenario, header.target),
         Event::Phase { phase, .. } => format!("phase {}", phase.name()),
         Event::Fault(it) => format!("fault {} begins: {}", it.fault, it.what),
-        Event::Healed { fault, .. } => format!("fault {fault} is healed"),
+        Event::Healed { fault, .. } => format!("fault {fault} ends"),
         Event::Proof { fault, bit, what, .. } => {
             format!("fault {fault} had {} effect: {what}", if *bit { "an" } else { "no" })
         }
-        Event::NodeReplaced { fault, by, .. } => format!("fault {fault} had an effect: {by} has taken the seat"),
+        Event::NodeReplaced { fault, by, .. } => format!("fault {fault} had an effect: {by} has replaced the node"),
         Event::SnapshotLoaded { node, .. } => format!("node {node} has loaded the clients of another member"),
-        Event::ClientDropped { node, .. } => format!("node {node} has dropped a live client of another one"),
+        Event::ClientDropped { node, .. } => format!("node {node} has dropped a live client of another member"),
         Event::CheckFailed { what, .. } => format!("a check failed: {what}"),
-        Event::SdkList { sdk, held, .. } => format!("the official client {sdk} holds the ports {held:?}"),
+        Event::SdkList { sdk, held, .. } => format!("the official client {sdk} lists the ports {held:?}"),
         Event::Held { subscriber, healthy, .. } => format!("subscriber {subscriber} has {} instances", healthy.len()),
         Event::Row { config, content, .. } => {
             format!("the database has {} of configuration {config}", content_name(content.as_deref()))
@@ -343,15 +343,15 @@ fn describe(event: &Event) -> String {
             let by = op.tries.last().map(|it| format!(" by node {}", it.node)).unwrap_or_default();
             let ended = match op.ended {
                 Ended::Acknowledged => format!("acknowledged{by}"),
-                Ended::Unknown => format!("answered{by}: not known"),
-                Ended::Failed => "no server answered as it should".to_owned(),
+                Ended::Unknown => format!("rejected{by}: unknown instance"),
+                Ended::Failed => "failed on every server that was tried".to_owned(),
             };
             let last = if op.last { "; the client is killed after this" } else { "" };
             format!("{what} instance {}, sent at {}: {ended}{last}", op.instance, seconds(op.sent))
         }
         Event::Look(it) => match &it.present {
-            Some(present) => format!("node {} shows {} instances of service {}", it.node, present.len(), it.service),
-            None => format!("node {} does not respond to a query of {}", it.node, seconds(it.sent)),
+            Some(present) => format!("node {} lists {} instances of service {}", it.node, present.len(), it.service),
+            None => format!("node {} does not respond to a query sent at {}", it.node, seconds(it.sent)),
         },
         Event::Push(it) => {
             let count = it.present.len();
@@ -363,43 +363,43 @@ fn describe(event: &Event) -> String {
                 Outcome::Ok => "done",
                 Outcome::Value(_) => "refused",
                 Outcome::Failed => "not sent",
-                Outcome::Indefinite => "nobody knows",
+                Outcome::Indefinite => "outcome unknown",
             };
-            format!("{action} of lock {} at node {}, sent at {}: {outcome}", it.register, it.node, seconds(it.sent))
+            format!("{action} of lock {} on node {}, sent at {}: {outcome}", it.register, it.node, seconds(it.sent))
         }
         Event::Persistent(it) => {
             let action = action_name(it.action);
             let outcome = match it.outcome {
                 Outcome::Ok => "acknowledged".to_owned(),
                 Outcome::Value(Some(value)) => format!("reads {value}"),
-                Outcome::Value(None) => "reads that there is nothing".to_owned(),
+                Outcome::Value(None) => "reads no value".to_owned(),
                 Outcome::Failed => "refused".to_owned(),
-                Outcome::Indefinite => "nobody knows".to_owned(),
+                Outcome::Indefinite => "outcome unknown".to_owned(),
             };
             let (register, node, sent) = (it.register, it.node, seconds(it.sent));
-            format!("{action} on register {register} ({}) at node {node}, sent at {sent}: {outcome}", it.on)
+            format!("{action} on register {register} ({}) on node {node}, sent at {sent}: {outcome}", it.on)
         }
         Event::Publish(it) => {
             let (config, node, sent) = (it.config, it.node, seconds(it.sent));
-            format!("publish of configuration {config} at node {node}, sent at {sent}: {}", it.response)
+            format!("publish of configuration {config} on node {node}, sent at {sent}: {}", it.response)
         }
         Event::ConfigRead(it) => {
             let (config, node, sent) = (it.config, it.node, seconds(it.sent));
             let content = content_name(it.content.as_deref());
             let reader = if it.is_listener { "listener" } else { "read" };
-            format!("{reader} of configuration {config} at node {node}, sent at {sent}: {content}")
+            format!("{reader} of configuration {config} on node {node}, sent at {sent}: {content}")
         }
         Event::Change(it) => {
             let made = if it.is_made { "acknowledged" } else { "not acknowledged" };
             let shown =
-                it.shown.map_or_else(|| "not shown in time".to_owned(), |at| format!("shown at {}", seconds(at)));
+                it.shown.map_or_else(|| "not listed in time".to_owned(), |at| format!("listed at {}", seconds(at)));
             let (from, to, sent) = (it.from, it.to, seconds(it.sent));
-            format!("change at node {from}, sent at {sent}: {made} at {}, {shown} by node {to}", seconds(it.done))
+            format!("change on node {from}, sent at {sent}: {made} at {}, {shown} by node {to}", seconds(it.done))
         }
-        Event::View { node, .. } => format!("node {node} has another view of the cluster"),
+        Event::View { node, .. } => format!("node {node} has changed its view of the cluster"),
         Event::Logged(line) => line.text.clone(),
-        Event::Unsent { .. } => "due and not sent".to_owned(),
-        Event::GaveUp { reason, .. } => format!("given up: {reason}"),
+        Event::Unsent { .. } => "an operation was due, but was not sent".to_owned(),
+        Event::GaveUp { reason, .. } => format!("aborted: {reason}"),
     }
 }
 

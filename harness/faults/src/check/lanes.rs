@@ -39,7 +39,7 @@ fn leadership(view: &View, node: usize) -> String {
 fn membership(view: Option<&View>) -> Option<String> {
     let Some(view) = view else { return Some("no response".to_owned()) };
     let missed: Vec<String> = view.missed.iter().map(|node| format!("node {node}")).collect();
-    (!missed.is_empty()).then(|| format!("misses {}", missed.join(", ")))
+    (!missed.is_empty()).then(|| format!("does not see {}", missed.join(", ")))
 }
 
 /// The times in which a node's view had the same description.

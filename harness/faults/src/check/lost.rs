@@ -25,14 +25,14 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.figures.push(Figure::new("looks with a gap that an official node caused", "1", vec![excused as f64]));
     }
     let Some(calm) = history.began(Phase::Final) else {
-        finding.unknown("the history does not come to its final phase");
+        finding.unknown("the history ends before the final phase");
         return Some(finding);
     };
     let mut lost: BTreeMap<u32, Vec<(usize, Us, Line)>> = BTreeMap::new();
     for (node, looks) in history.nodes.iter().enumerate() {
         for (service, looks) in looks.services.iter().enumerate() {
             let Some(last) = looks.last().filter(|it| it.sent >= calm) else {
-                let why = format!("{} shows nothing in the final phase", history.node_name(node));
+                let why = format!("{} returned no instance list in the final phase", history.node_name(node));
                 finding.unanswered(history, node, why);
                 break;
             };
@@ -54,7 +54,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             let ack = history.last_ack(*instance, at);
             let alive = ack.map(|it| format!(", last acknowledged at {},", seconds(it.0))).unwrap_or_default();
             let (names, owned) = (names.join(", "), owner::clause(history, *instance, at));
-            let says = format!("instance {instance}{alive} is not shown by {names} at {}{owned}", seconds(at));
+            let says = format!("instance {instance}{alive} is not listed by {names} at {}{owned}", seconds(at));
             (says, ack.map(|it| it.1).into_iter().chain(nodes.iter().map(|it| it.2)).collect())
         });
     }

@@ -42,7 +42,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             counts.then_some(((published, publish), (line, read)))
         });
         let due: Vec<_> = due.collect();
-        finding.examined_of(due.len(), config.reads.len(), "the node did not have to know of the publish yet");
+        finding.examined_of(due.len(), config.reads.len(), "the node was not yet required to have the publish");
         let wrong: Vec<_> =
             due.into_iter().filter(|((_, publish), (_, read))| !is_right(config, publish, read)).collect();
         let Some(&(publish, read)) = wrong.first() else { continue };

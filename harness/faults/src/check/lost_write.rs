@@ -34,13 +34,13 @@ pub(super) fn check(history: &HistoryIndex<'_>, demands_settings: bool) -> Optio
     }
     let mut finding = Finding::new(Check::NoLostWrite);
     let Some(calm) = registers::calm(history) else {
-        finding.unknown("the history does not come to its final phase");
+        finding.unknown("the history ends before the final phase");
         return Some(finding);
     };
     registers::account(history, &registers, calm, &mut finding);
     let is_setting = |it: &Entry<'_>| it.call.done.is_some() && SETTINGS.contains(&it.op.on.as_str());
     if demands_settings && !registers.values().flat_map(Register::writes).any(is_setting) {
-        finding.unknown("no setting of an operator was acknowledged");
+        finding.unknown("no change by an operator was acknowledged");
     }
     for (number, register) in &registers {
         let last = register.last_reads(calm);
@@ -63,7 +63,7 @@ fn at_the_end(
     let possible = match linear::order(&writes) {
         Order::Exists(possible) => possible,
         Order::Impossible(_) | Order::TooMany => {
-            finding.unknown(format!("too many writes to register {number} were under way at once"));
+            finding.unknown(format!("too many writes to register {number} were concurrent to check their order"));
             return false;
         }
     };
@@ -80,7 +80,7 @@ fn at_the_end(
         let reads = format!("{} reads {} at {}", nodes.join(", "), value_name(value), seconds(read.op.done));
         let lines = wrong.iter().map(|it| it.line);
         let Some(lost) = lost else {
-            return (format!("register {number}: {reads}, which nobody wrote"), lines.collect());
+            return (format!("register {number}: {reads}, which no client wrote"), lines.collect());
         };
         let says = format!("register {number}: {}, never overwritten; {reads}", lost.acknowledged());
         (says, lines.chain([lost.line]).collect())
@@ -123,7 +123,8 @@ fn overwritten(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>,
             let read = seen.values().map(|it| value_name(it.read().flatten())).collect::<BTreeSet<_>>();
             let read: Vec<_> = read.into_iter().collect();
             let says = format!(
-                "register {number}: {} and gone: before the next write at {} every node reads {}, and nobody ever reads it",
+                "register {number}: {} is lost: before the next write at {}, every node reads {}, and the written \
+                 value is never read",
                 write.acknowledged(),
                 seconds(until),
                 read.join(" or ")

@@ -160,7 +160,7 @@ fn finding(history: &HistoryIndex<'_>, check: Check) -> Option<Finding> {
     };
     let missing = || {
         let mut finding = Finding::new(check);
-        finding.unknown(format!("nothing in the history that {} could judge", check.name()));
+        finding.unknown(format!("the history contains nothing that {} could check", check.name()));
         finding
     };
     let finding = found.or_else(|| is_named.then(missing))?;

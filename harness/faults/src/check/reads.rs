@@ -65,7 +65,7 @@ fn otherwise(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>, f
     let calls: Vec<Call> = register.entries.iter().map(|it| it.call).collect();
     match linear::order(&calls) {
         Order::Exists(_) => {}
-        Order::TooMany => finding.unknown(format!("too much went on at register {number} at once")),
+        Order::TooMany => finding.unknown(format!("too many operations on register {number} were concurrent to check their order")),
         Order::Impossible(at) => {
             let Some(entry) = register.entries.get(at) else { return };
             finding.violated(history, || {
@@ -76,7 +76,7 @@ fn otherwise(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>, f
                 let name = history.node_name(entry.op.node);
                 let setter = entry.read().flatten().and_then(|it| register.setter(it));
                 let says = format!(
-                    "register {number}: no order of all reads and writes explains {what} at {name} at {}",
+                    "register {number}: no order of all reads and writes explains {what} on {name} at {}",
                     seconds(entry.op.done)
                 );
                 (says, setter.map(|it| it.line).into_iter().chain([entry.line]).collect())

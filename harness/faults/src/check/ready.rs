@@ -29,22 +29,22 @@ pub(super) fn reasons(history: &HistoryIndex<'_>) -> Vec<String> {
             let proof = spell.proofs.first().and_then(|it| history.event(it.1));
             let seen = match proof {
                 Some(Event::Proof { what, .. }) => format!(": {what}"),
-                _ => ": nothing proves that it had one".to_owned(),
+                _ => ": no effect could be confirmed".to_owned(),
             };
             reasons.push(format!("fault {number} ({what}) had no effect{seen}"));
         }
     }
     let gave_up = history.events.iter().filter_map(|it| match it {
-        Event::GaveUp { at, reason } => Some(format!("the timeline was given up at {}: {reason}", seconds(*at))),
+        Event::GaveUp { at, reason } => Some(format!("the scenario was aborted at {}: {reason}", seconds(*at))),
         _ => None,
     });
     reasons.extend(gave_up);
     if history.began(Phase::End).is_none() {
-        reasons.push("the history has no end".to_owned());
+        reasons.push("the history is incomplete".to_owned());
     }
     let is_known = |name: &str| Check::of_name(name).is_some() || FURTHER_NAMES.iter().any(|it| it.0 == name);
     let strange = history.header.checks.iter().filter(|it| !is_known(it));
-    reasons.extend(strange.map(|it| format!("the scenario demands {it:?}, which is no check")));
+    reasons.extend(strange.map(|it| format!("the scenario requires {it:?}, which is not a known check")));
     reasons
 }
 

@@ -18,7 +18,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     let refused = configs.values().filter_map(|it| Some((it, it.last_with(Outcome::Failed, Us::MAX)?)));
     let refused: Vec<_> = refused.filter(|(_, (_, publish))| configs::content(publish).is_some()).collect();
     let indefinite = configs.values().filter(|it| it.last_with(Outcome::Indefinite, Us::MAX).is_some()).count();
-    finding.examined_of(refused.len(), refused.len() + indefinite, "they may have been applied or not");
+    finding.examined_of(refused.len(), refused.len() + indefinite, "it is unknown whether they were applied");
     configs::demand_last_reads(history, &Vec::from_iter(refused.iter().map(|it| it.0)), &mut finding);
     for (config, publish) in refused {
         let is_only = config.publishes.len() == 1;

@@ -37,7 +37,7 @@ impl Entry<'_> {
     /// `Set(17) at node 1, acknowledged at 12.031 s`.
     pub(super) fn acknowledged(&self) -> String {
         let action = action_name(self.op.action);
-        format!("{action} at node {}, acknowledged at {}", self.op.node, seconds(self.op.done))
+        format!("{action} on node {}, acknowledged at {}", self.op.node, seconds(self.op.done))
     }
 }
 
@@ -126,7 +126,7 @@ pub(super) fn account(
     let mut unread = BTreeSet::new();
     for register in registers.values() {
         let acknowledged = register.writes().filter(|it| it.call.done.is_some()).count();
-        finding.examined_of(acknowledged, register.writes().count(), "they may have been applied or not");
+        finding.examined_of(acknowledged, register.writes().count(), "it is unknown whether they were applied");
         let last = register.last_reads(calm);
         unread.extend((0..history.nodes.len()).filter(|it| !last.contains_key(it)));
     }

@@ -66,9 +66,9 @@ pub(super) fn gaps(history: &HistoryIndex<'_>, finding: &mut Finding) -> Option<
                     finding.of_tandem += 1;
                     finding.violated(history, || {
                         let (name, at) = (history.node_name_at(node, look.sent), seconds(look.done));
-                        let verb = if is_missing { "lacks" } else { "shows as unhealthy" };
+                        let verb = if is_missing { "lacks" } else { "reports as unhealthy" };
                         let ack = history.last_ack(instance, look.sent).map(|it| it.1);
-                        let says = format!("{name} {verb} instance {instance} at {at}, whose client lives");
+                        let says = format!("{name} {verb} instance {instance} at {at}, although its client is alive");
                         (says, ack.into_iter().chain([look.line]).collect())
                     });
                 }

@@ -32,7 +32,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         }
     }
     for node in unread {
-        finding.unknown(format!("{} did not answer every read at the end", history.node_name(node)));
+        finding.unknown(format!("{} did not respond to every read at the end", history.node_name(node)));
     }
     Some(finding)
 }

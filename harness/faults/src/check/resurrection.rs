@@ -41,8 +41,8 @@ use super::{origin, owner};
 const BACK_FROM_START: &str = "back from a starting official node";
 
 /// The behaviours of Nacos 2.x and 3.x that bring an instance back.
-const MISSED_AT_START: &str = "an official node missed the removal while it started";
-const MISSED_WHILE_SEPARATED: &str = "an official node missed the removal during a partition or pause";
+const MISSED_AT_START: &str = "a Nacos node missed the removal while it was starting";
+const MISSED_WHILE_SEPARATED: &str = "a Nacos node missed the removal during a partition or pause";
 
 /// A departed instance that a node still shows or shows again.
 struct Back {
@@ -60,7 +60,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     history.lifetimes.iter().any(|it| !it.departed.is_empty()).then_some(())?;
     let mut finding = Finding::new(Check::NoResurrection);
     let Some(calm) = history.began(Phase::Final) else {
-        finding.unknown("the history does not come to its final phase");
+        finding.unknown("the history ends before the final phase");
         return Some(finding);
     };
     let mut backs: BTreeMap<u32, Back> = BTreeMap::new();
@@ -74,7 +74,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             stale.extend(shown.into_iter().map(ms));
         }
         if !is_seen {
-            finding.unknown(format!("{} shows nothing in the final phase", history.node_name(node)));
+            finding.unknown(format!("{} returned no instance list in the final phase", history.node_name(node)));
         }
         finding.figures.push(Figure::new("shown after deregistration", "ms", stale).at(node));
     }
@@ -97,10 +97,11 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.violated(history, || {
             let left = seconds(back.departed.at);
             let (name, shown) = (history.node_name_at(back.node, back.sent), seconds(back.shown.0));
-            let before = back.gone.map(|it| format!(", after it had been gone there at {}", seconds(it.0)));
+            let before = back.gone.map(|it| format!(", after it had disappeared there at {}", seconds(it.0)));
             let how = before.unwrap_or_else(|| " at the end".to_owned());
             let owned = owner::clause(history, *instance, back.departed.at);
-            let says = format!("instance {instance}, whose deregistration was acknowledged at {left}, is shown by {name} at {shown}{how}{owned}");
+            let says = format!("instance {instance}, whose deregistration was acknowledged at {left}, is listed by {name} at \
+                 {shown}{how}{owned}");
             let lines = [back.departed.line, back.shown.1].into_iter().chain(back.gone.map(|it| it.1));
             (says, lines.collect())
         });

@@ -26,7 +26,7 @@ pub(super) fn check(history: &HistoryIndex<'_>, mut finding: Finding) -> Finding
             Event::Push(push) => subscribers.entry(push.subscriber).or_default().push((position + 1, push)),
             Event::SdkList { sdk, held, registered, .. } if held != registered => {
                 let says =
-                    format!("the official client {sdk} still holds the ports {held:?} instead of {registered:?}");
+                    format!("the official client {sdk} still lists the ports {held:?} instead of {registered:?}");
                 finding.violated(history, || (says, vec![position + 1]));
             }
             _ => {}
@@ -37,7 +37,7 @@ pub(super) fn check(history: &HistoryIndex<'_>, mut finding: Finding) -> Finding
         finding.of_tandem += u64::from(history.was_tandem(node, since));
         finding.violated(history, || {
             let says = format!(
-                "subscriber {} keeps its list of {} for over {}, although {} has another one from {} on",
+                "subscriber {} keeps its list of {} for over {}, although {} has had a different list since {}",
                 held.subscriber,
                 seconds(held.at),
                 seconds(STALE_MAX),

@@ -31,7 +31,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     }
     let mut finding = Finding::new(Check::SyncLatency);
     let apart = |it: &Change| history.faults.iter().all(|fault| !fault.involves(it.from) && !fault.involves(it.to));
-    finding.examined_of(changes.iter().filter(|it| apart(it.1)).count(), changes.len(), "a fault harmed their node");
+    finding.examined_of(changes.iter().filter(|it| apart(it.1)).count(), changes.len(), "a fault affected their node");
     let of = |phase| {
         let of_it = changes.iter().filter(move |it| history.phase_at(it.1.done) == phase);
         let seen = of_it.filter(|it| apart(it.1)).filter_map(|(_, it)| Some(ms(it.shown?.saturating_sub(it.done))));
@@ -42,7 +42,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.violated(history, || {
             let (from, to) = (history.node_name(change.from), history.node_name(change.to));
             let at = seconds(change.done);
-            (format!("{to} did not show in time what {from} acknowledged at {at}"), vec![*line])
+            (format!("{to} did not list in time the change that {from} acknowledged at {at}"), vec![*line])
         });
     }
     let (before, during, after) = (of(Phase::Before), of(Phase::During), of(Phase::After));
@@ -55,7 +55,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             }
         }
         _ => finding.unknown(format!(
-            "{} changes were seen before the fault and {} during it, where {CHANGES_MIN} are needed",
+            "{} changes were seen before the fault and {} during it, but {CHANGES_MIN} are needed",
             before.values.len(),
             during.values.len()
         )),
@@ -77,7 +77,8 @@ fn slower(
         let mut slowest: Vec<(Us, Line)> = during.map(|(line, it)| (took(it), *line)).collect();
         slowest.sort_unstable();
         let says = format!(
-            "between nodes that no fault is about, a change took {p99:.1} ms at p99 during the fault, {usual:.1} ms before"
+            "between nodes without a fault, a change took {p99:.1} ms at p99 during the fault, and {usual:.1} ms \
+             before it"
         );
         (says, slowest.iter().rev().take(3).map(|it| it.1).collect())
     });

@@ -32,7 +32,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     }
     let mut finding = Finding::new(Check::LinearizableWrites);
     let Some(calm) = registers::calm(history) else {
-        finding.unknown("the history does not come to its final phase");
+        finding.unknown("the history ends before the final phase");
         return Some(finding);
     };
     for (number, register) in &registers {
@@ -54,7 +54,7 @@ fn at_the_end(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>, 
     let calls: Vec<Call> = entries.iter().map(|it| it.call).collect();
     match linear::order(&calls) {
         Order::Exists(_) => {}
-        Order::TooMany => finding.unknown(format!("too many writes to register {number} were under way at once")),
+        Order::TooMany => finding.unknown(format!("too many writes to register {number} were concurrent to check their order")),
         Order::Impossible(at) => {
             let last_write = register.writes().filter(|it| it.call.done.is_some()).max_by_key(|it| it.call.done);
             finding.of_tandem += u64::from(last_write.is_some_and(|it| history.was_tandem(it.op.node, it.op.sent)));
@@ -163,8 +163,8 @@ fn backwards(
                         let (first, then) = (seconds(shown.op.done), seconds(read.op.done));
                         let (old, new) = (value_name(Some(*value)), value_name(newer.written().flatten()));
                         let says = format!(
-                            "register {number}: {} reads {new} at {first} and {old} for the first time at {then}, but {} \
-                             before the other began",
+                            "register {number}: {} reads {new} at {first} and {old} for the first time at {then}, but \
+                             {} before the other write began",
                             history.node_name(*node),
                             write.acknowledged()
                         );
@@ -199,7 +199,7 @@ fn opposite(
             finding.violated(history, || {
                 let (one, other) = (history.node_name(*one), history.node_name(*other));
                 let (a, b) = (a.0, b.0);
-                let says = format!("register {number}: {one} reads {a} and then {b}, {other} {b} and then {a}");
+                let says = format!("register {number}: {one} reads {a} and then {b}, but {other} reads {b} and then {a}");
                 let lines = [*a_at, *b_at].map(|it| second.get(it).map(|it| it.1.line));
                 (says, lines.into_iter().flatten().chain(shown).collect())
             });

@@ -36,7 +36,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     let mut finding = Finding::new(Check::WritePause);
     for spell in outages(history).filter(|it| (0..history.nodes.len()).all(|node| it.involves(node))) {
         finding
-            .unknown(format!("fault {} has harmed all nodes, so no pause during it was examined", spell.fault.fault));
+            .unknown(format!("fault {} affected all nodes, so pauses during it were not checked", spell.fault.fault));
     }
     for (node, acks) in acks.iter_mut().enumerate() {
         // The final phase has no writes, so its beginning ends the last pause.
@@ -47,7 +47,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         acks.sort_unstable();
         let all = Vec::from_iter(acks.array_windows().filter(|[from, to]| to.0 > begin && from.0 < end));
         let pauses = Vec::from_iter(all.iter().filter_map(|&&[from, to]| in_service(history, node, from, to)));
-        finding.examined_of(pauses.len(), all.len(), "a fault harmed their node");
+        finding.examined_of(pauses.len(), all.len(), "a fault affected their node");
         if let Some(longest) = pauses.into_iter().max_by_key(|(from, to)| to.0 - from.0) {
             judge(history, node, longest, &mut finding);
         }
@@ -67,7 +67,7 @@ fn judge(history: &HistoryIndex<'_>, node: usize, (from, to): (Ack, Ack), findin
     finding.violated(history, || {
         let since = seconds(from.0);
         let (name, pause, limit) = (history.node_name(node), seconds(pause), seconds(limit));
-        let says = format!("{name} acknowledges no write for {pause} after {since}, where {limit} are allowed");
+        let says = format!("{name} acknowledges no write for {pause} after {since}, but the limit is {limit}");
         (says, [from.1, to.1].into_iter().filter(|it| *it > 0).collect())
     });
 }

@@ -45,7 +45,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
     }
     let mut finding = Finding::new(Check::NoZombie);
     if history.header.gone_within_us == 0 {
-        finding.unknown("the scenario does not say how long an instance may outlive its client");
+        finding.unknown("the scenario does not specify how long an instance may outlive its client");
         return Some(finding);
     }
     let mut zombies: BTreeMap<u32, (usize, Us, Line, Abandoned)> = BTreeMap::new();
@@ -93,7 +93,7 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.examination.examine(gone.len() - unseen);
         if unseen > 0 {
             let name = history.node_name(node);
-            finding.unknown(format!("{name} was not seen after {unseen} abandoned instances were to be gone"));
+            finding.unknown(format!("{name} was not seen after the deadline for removing {unseen} abandoned instances"));
         }
         finding
             .figures
@@ -108,8 +108,8 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             let (name, by) = (history.node_name(node), seconds(by));
             let owned = owner::clause(history, instance, abandoned.at);
             let says = format!(
-                "instance {instance}, whose client was last heard of at {last}, is shown by {name} at {shown}; \
-                 it was to be gone by {by}{owned}"
+                "instance {instance}, whose client was last active at {last}, is listed by {name} at {shown}, but \
+                 should have been removed by {by}{owned}"
             );
             (says, vec![abandoned.line, line])
         });

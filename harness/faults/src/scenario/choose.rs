@@ -21,7 +21,7 @@ pub(super) async fn chosen(
 ) -> Result<Vec<usize>> {
     let mut nodes = Vec::new();
     for selector in selectors {
-        nodes.extend(one(selector, cluster, services, random).await.with_context(|| format!("no node is {selector}"))?);
+        nodes.extend(one(selector, cluster, services, random).await.with_context(|| format!("no node matches {selector}"))?);
     }
     nodes.sort_unstable();
     nodes.dedup();
@@ -31,11 +31,11 @@ pub(super) async fn chosen(
 async fn one(selector: &Selector, cluster: &Cluster, services: &[String], random: &mut StdRng) -> Result<Vec<usize>> {
     let addresses: Vec<&str> = cluster.nodes.iter().map(|it| it.address.as_str()).collect();
     let by_address = |address: &str| addresses.iter().position(|it| *it == address);
-    let leader = async || leader::find(cluster).await.context("no node tells of a leader of the persistent group");
+    let leader = async || leader::find(cluster).await.context("no node reports a Raft leader for persistent data");
     let found = match selector {
         Selector::Number(number) => (*number < addresses.len()).then_some(*number),
         Selector::All => return Ok((0..addresses.len()).collect()),
-        Selector::Others => bail!("others stand on the other side of a link alone"),
+        Selector::Others => bail!("\"others\" is allowed only in `from`"),
         Selector::Leader => Some(leader().await?),
         Selector::Follower => {
             let leader = leader().await?;
@@ -56,7 +56,7 @@ async fn one(selector: &Selector, cluster: &Cluster, services: &[String], random
             let of_kind = cluster.nodes.iter().enumerate().filter(|(_, node)| node.kind.name() == kind);
             let nodes: Vec<_> = of_kind.map(|it| it.0).collect();
             if nodes.is_empty() {
-                bail!("{} has none", cluster.target);
+                bail!("{} has no node of this kind", cluster.target);
             }
             return Ok(nodes);
         }

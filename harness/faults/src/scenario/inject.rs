@@ -67,7 +67,7 @@ pub(super) async fn replace(
     rehearsal: Option<&Rehearsal>,
 ) -> Result<Begun> {
     let mut begun = Begun::of(cluster, Action::Become, step, nodes, &[]);
-    let kind = step.kind.as_deref().context("nothing is to take the seat")?.parse()?;
+    let kind = step.kind.as_deref().context("the step has no `kind` to replace the node with")?.parse()?;
     for &node in nodes {
         let successor = cluster.successor(node, &kind, context.options).await?;
         if let Some(rehearsal) = rehearsal {
@@ -99,13 +99,13 @@ pub(super) async fn begin(
             for &node in nodes {
                 cluster.touch_members(node).await?;
             }
-            begun.proof = Some((true, format!("{} lists written", nodes.len())));
+            begun.proof = Some((true, format!("{} member lists written", nodes.len())));
         }
         Action::TransferLeader => {
-            let old = leader::find(cluster).await.context("no node tells of a leader of the persistent group")?;
+            let old = leader::find(cluster).await.context("no node reports a Raft leader for persistent data")?;
             let mut candidates = nodes.iter().copied().chain(0..cluster.nodes.len());
-            let to = candidates.find(|it| *it != old).context("there is nobody to hand over to")?;
-            begun.what = format!("{} is told to hand over to {}", names(cluster, &[old]), names(cluster, &[to]));
+            let to = candidates.find(|it| *it != old).context("there is no other node to transfer the leadership to")?;
+            begun.what = format!("{} is told to transfer the leadership to {}", names(cluster, &[old]), names(cluster, &[to]));
             let applied = nemesis::apply(cluster, &Deed::TransferLeader { to }).await?;
             let proof = nemesis::proof_within(cluster, &applied, EFFECT_LIMIT).await;
             (begun.done, begun.proof) = (vec![applied], Some((proof.bit, proof.what)));
@@ -113,7 +113,7 @@ pub(super) async fn begin(
         _ => {
             let (deeds, undo) = deeds(action, step, nodes, from);
             if deeds.is_empty() {
-                bail!("{action} is no fault");
+                bail!("{action} is not a fault");
             }
             if let Some((_, distance)) = step.port() {
                 narrow(cluster, &deeds, distance)?;
@@ -239,7 +239,7 @@ fn deeds(action: Action, step: &Step, nodes: &[usize], from: &[usize]) -> (Vec<D
 
 /// Limits the partitions among these deeds to the port at this distance from each node's HTTP port.
 fn narrow(cluster: &Cluster, deeds: &[Deed], distance: i16) -> Result<()> {
-    let fabric = cluster.fabric().context("the cluster has no network of its own")?;
+    let fabric = cluster.fabric().context("the cluster has no isolated network")?;
     for deed in deeds {
         let Deed::Partition { groups, one_way } = deed else { continue };
         for (from, to) in nemesis::directions(groups, *one_way) {
@@ -288,40 +288,40 @@ fn words(cluster: &Cluster, action: Action, step: &Step, nodes: &[usize], from: 
     match action {
         Action::Kill => format!("{one} {are} killed (SIGKILL)"),
         Action::Stop => format!("{one} {are} stopped (SIGTERM)"),
-        Action::Empty => format!("{one} {are} replaced by an empty one"),
-        Action::NewAddress => format!("{one} {are} killed, to return at another address"),
+        Action::Empty => format!("{one} {are} killed, to restart without data"),
+        Action::NewAddress => format!("{one} {are} killed, to restart at another address"),
         Action::CutHost => "the host of a quarter of the clients loses its network".to_owned(),
         Action::PauseDatabase => "the database server is paused (SIGSTOP)".to_owned(),
-        Action::RestoreDatabase => "the database is dumped, to be restored under the running nodes".to_owned(),
+        Action::RestoreDatabase => "the database is dumped, and will be restored while the nodes are running".to_owned(),
         Action::Pause => format!("{one} {are} paused (SIGSTOP)"),
         Action::Partition if let Some((port, _)) = step.port() => match step.direction.unwrap_or_default() {
-            Direction::Both => format!("{one} and {other} do not reach each other's {port} port"),
-            Direction::Outbound => format!("calls of {one} to the {port} port of {other} are lost"),
-            Direction::Inbound => format!("calls of {other} to the {port} port of {one} are lost"),
+            Direction::Both => format!("{one} and {other} cannot reach each other's {port} port"),
+            Direction::Outbound => format!("traffic from {one} to the {port} port of {other} is dropped"),
+            Direction::Inbound => format!("traffic from {other} to the {port} port of {one} is dropped"),
         },
         Action::Partition => match step.direction.unwrap_or_default() {
-            Direction::Both => format!("{one} and {other} do not reach each other"),
-            Direction::Outbound => format!("what {one} sends to {other} is lost"),
-            Direction::Inbound => format!("what {other} sends to {one} is lost"),
+            Direction::Both => format!("{one} and {other} cannot reach each other"),
+            Direction::Outbound => format!("traffic from {one} to {other} is dropped"),
+            Direction::Inbound => format!("traffic from {other} to {one} is dropped"),
         },
         Action::BlackHole => format!("{one} {are} black-holed"),
         Action::Delay => format!(
-            "what passes between {one} and {other} is {} late, give or take {}",
+            "traffic between {one} and {other} is delayed by {}, with a jitter of {}",
             step.delay.unwrap_or_default(),
             step.jitter.unwrap_or_default()
         ),
-        Action::Loss => format!("of what passes between {one} and {other}, {percent} % is lost"),
-        Action::Reorder => format!("of what passes between {one} and {other}, {percent} % arrives out of order"),
-        Action::SlowLink => format!("{} kB/s pass between {one} and {other}", step.rate.unwrap_or_default()),
+        Action::Loss => format!("{percent} % of the packets between {one} and {other} are dropped"),
+        Action::Reorder => format!("{percent} % of the packets between {one} and {other} are reordered"),
+        Action::SlowLink => format!("the link between {one} and {other} is limited to {} kB/s", step.rate.unwrap_or_default()),
         Action::FullDisk => format!("the disk of {one} is full"),
-        Action::ReadOnly => format!("the data of {one} cannot be written"),
+        Action::ReadOnly => format!("the data directory of {one} is read-only"),
         Action::Clock => format!("the clock of {one} jumps by {} s", step.by.unwrap_or_default()),
-        Action::RemoveMember => format!("{one} {are} struck off the member lists"),
-        Action::TouchMembers => format!("the member lists of {one} are written again"),
-        Action::Become => format!("{} takes the seat of {one}", step.kind.as_deref().unwrap_or_default()),
+        Action::RemoveMember => format!("{one} {are} removed from the member lists"),
+        Action::TouchMembers => format!("the member lists of {one} are rewritten"),
+        Action::Become => format!("{} replaces {one}", step.kind.as_deref().unwrap_or_default()),
         Action::Upgrade => format!("{one} {are} upgraded"),
-        Action::TransferLeader => format!("the leader hands over to {one}"),
-        Action::Snapshot => format!("{one} take a snapshot of the persistent data"),
+        Action::TransferLeader => format!("the leadership is transferred to {one}"),
+        Action::Snapshot => format!("a snapshot of the persistent data is taken on {one}"),
         Action::Heal | Action::WaitReady | Action::Random => action.to_string(),
     }
 }

@@ -74,16 +74,16 @@ pub fn unsuitable(cluster: &Cluster, scenario: &Scenario, access: &AccessOptions
     let is_all_grpc = cluster.access().api().protocol == Protocol::Grpc && !access.has_http_clients;
     let grpc_nodes = cluster.nodes.iter().filter(|node| node.serves_grpc()).count();
     if scenario.needs_grpc() && !is_all_grpc {
-        return Some("it is about gRPC clients, and needs --protocol grpc without --with-http".to_owned());
+        return Some("the scenario tests gRPC clients, so it needs --protocol grpc without --with-http".to_owned());
     }
     let lack = if scenario.load.grpc_at.is_some() && grpc_nodes < 2 {
-        "fewer than two of its nodes serve clients that speak gRPC"
+        "fewer than two of the target's nodes support gRPC clients"
     } else if scenario.hold.has_settings() && shape != Shape::Tandem && !cluster.is_nacos_2() {
-        "only Tandem and Nacos from 2.0 on keep an operator's changes apart from the registration"
+        "only Tandem and Nacos 2.0 or later store an operator's changes separately from the registration"
     } else if scenario.needs_database() && cluster.nodes.iter().any(|node| node.kind == NodeKind::Rnacos) {
         "r-nacos uses no database"
     } else if scenario.hold.has_locks() && cluster.lacks_locks() {
-        "only Tandem and Nacos from 3.0 on have locks, and no cluster that came from Nacos 2.x"
+        "only Tandem and Nacos 3.0 or later have locks, and a cluster that was migrated from Nacos 2.x has none"
     } else {
         return None;
     };
@@ -169,7 +169,7 @@ pub async fn run(
     let outcome = phases.all(&mut timeline, official_subscribers).await;
     timeline.heal_all().await;
     if let Err(error) = &outcome {
-        context.progress.line(&format!("{} at {}: {error:#}", scenario.name, timeline.target()));
+        context.progress.line(&format!("{} on {}: {error:#}", scenario.name, timeline.target()));
         recorder.add(Event::GaveUp { at: recorder.now(), reason: format!("{error:#}") });
     }
     if let Some(reason) = cluster.fabric().and_then(Fabric::failure) {
@@ -199,7 +199,7 @@ async fn await_leader(cluster: &Cluster, stop: &CancellationToken) -> Result<()>
     let began = Instant::now();
     while leader::find(cluster).await.is_none() {
         if began.elapsed() > LEADER_LIMIT || stop.is_cancelled() {
-            bail!("no node tells of a leader of the persistent group");
+            bail!("no node reports a Raft leader for persistent data");
         }
         sleep(Duration::from_millis(200)).await;
     }
@@ -289,7 +289,7 @@ impl Clients {
                 vec![all.iter().filter(|it| cluster.nodes.get(it.0).is_some_and(Node::serves_grpc)).cloned().collect()];
             let first = chosen(std::slice::from_ref(selector), cluster, population.names(), &mut random).await?;
             grpc_at = lists.first().and_then(|list| list.iter().position(|it| first.contains(&it.0)));
-            ensure!(grpc_at.is_some(), "{selector} does not serve clients that speak gRPC");
+            ensure!(grpc_at.is_some(), "{selector} does not support gRPC clients");
         }
         let fabric = cluster.fabric().filter(|_| scenario.does(Action::CutHost));
         let second_host =
@@ -523,13 +523,13 @@ impl Phases<'_> {
         let recorder = &self.clients.recorder;
         recorder.add(Event::Phase { at: recorder.now(), phase });
         let what = match phase {
-            Phase::Fill => "the population grows",
+            Phase::Fill => "registering the instances",
             Phase::Before => "full load, no fault",
             Phase::During => "full load under faults",
-            Phase::After => "everything is healed",
-            Phase::Final => "nobody comes or goes any more",
+            Phase::After => "recovering after the faults",
+            Phase::Final => "waiting for the nodes to converge",
             Phase::End => return,
         };
-        self.context.progress.status(&format!("{} at {target}: {what}", self.scenario.name));
+        self.context.progress.status(&format!("{} on {target}: {what}", self.scenario.name));
     }
 }

@@ -235,14 +235,14 @@ impl<'a> Timeline<'a> {
         let every = step.every.unwrap_or_default().get();
         while Instant::now() < end {
             let began = Instant::now();
-            let action = *step.of.choose(&mut self.random).context("nothing may happen")?;
+            let action = *step.of.choose(&mut self.random).context("`of` lists no action")?;
             let node = self.random.random_range(0..self.cluster.nodes.len().max(1));
             let lasts = every.mul_f64(self.random.random_range(0.3..0.7));
             let gap = every.mul_f64(self.random.random_range(0.8..1.2));
             let one = Step::at_random(action, lasts);
             // A leader transfer fails while there is no leader.
             if let Err(error) = self.begin(&one, action, vec![node]).await {
-                self.context.progress.line(&format!("{}: not done: {error:#}", self.cluster.target));
+                self.context.progress.line(&format!("{}: the fault was not injected: {error:#}", self.cluster.target));
             }
             self.pass(lasts).await?;
             self.all_over().await?;
@@ -356,7 +356,7 @@ impl<'a> Timeline<'a> {
             true
         });
         match late {
-            Some(nodes) => bail!("node {nodes:?} did not answer within {} s of its start", ANSWER_LIMIT.as_secs()),
+            Some(nodes) => bail!("node {nodes:?} did not respond within {} s of its start", ANSWER_LIMIT.as_secs()),
             None => Ok(()),
         }
     }

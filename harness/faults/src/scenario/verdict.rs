@@ -43,7 +43,7 @@ impl JudgedRun {
     /// # Errors
     /// When the history has no header.
     pub fn of(events: Vec<Event>) -> Result<Self> {
-        let judgement = judge(&events).context("the history has no beginning")?;
+        let judgement = judge(&events).context("the history lacks its header event")?;
         let seats_tandem =
             |event: &Event| matches!(event, Event::NodeReplaced { by, .. } if by == NodeKind::Tandem.name());
         let kinds = &judgement.header.nodes;
@@ -78,7 +78,8 @@ impl JudgedRun {
             Some(_) => {
                 let is_within =
                     self.official_violations.get(&finding.check).is_some_and(|it| comparable_count(finding) <= *it);
-                is_within.then(|| "it began at official nodes, which alone violate it as often".to_owned())
+                is_within.then(|| "the violation began on Nacos nodes, and a cluster of only Nacos nodes violates this check as \
+                     often".to_owned())
             }
             None => official_flaw(finding.check).map(str::to_owned),
         };
@@ -119,8 +120,8 @@ impl JudgedRun {
     fn exemption(&self) -> Option<&'static str> {
         match self.outcome() {
             Outcome::Pass | Outcome::Skip => None,
-            _ if self.is_reference => Some("real Nacos is the reference"),
-            _ if self.held() => Some("every violation began at a node of real Nacos"),
+            _ if self.is_reference => Some("Nacos is the reference"),
+            _ if self.held() => Some("every violation began on a Nacos node"),
             _ => None,
         }
     }
@@ -151,17 +152,19 @@ impl JudgedRun {
 fn official_flaw(check: Check) -> Option<&'static str> {
     match check {
         Check::NoResurrection => {
-            Some("official members take the list that arrives last for the newest (distro.md §9.5)")
+            Some("Nacos nodes treat the list that arrives last as the newest (distro.md §9.5)")
         }
         Check::NoEmptiedService => Some(
-            "official members remove what looks stale when responsibility moves (distro.md §9.2), and push it to all",
+            "Nacos nodes remove instances that look stale when a service's owner changes (distro.md §9.2), and \
+             replicate the removal to all nodes",
         ),
         Check::NoZombie => Some(
-            "official members count silence anew when responsibility moves, and by a clock that may jump (distro.md §9.2)",
+            "Nacos nodes restart the heartbeat timeout when a service's owner changes, and measure it with a clock \
+             that can jump (distro.md §9.2)",
         ),
-        Check::SyncLatency => Some("official members wait for a silent peer without a limit, two at a time (#7151)"),
+        Check::SyncLatency => Some("Nacos nodes wait for an unresponsive peer without a timeout, and have only two workers (#7151)"),
         Check::NoLostWrite | Check::LinearizableWrites => {
-            Some("official members answer ok to what they did not commit (jraft.md §8)")
+            Some("Nacos nodes acknowledge writes that they did not commit (jraft.md §8)")
         }
         Check::Agreement
         | Check::NoLostInstance
@@ -183,23 +186,23 @@ impl fmt::Display for JudgedRun {
             Outcome::Skip => "not supported",
             Outcome::Kept | Outcome::Error => "UNKNOWN",
         };
-        write!(f, "{verdict}: {} at {}", header.scenario, header.target)?;
+        write!(f, "{verdict}: {} on {}", header.scenario, header.target)?;
         let samples = || self.judgement.samples.iter();
         let unanswered =
             |it: &TimelineSample| (100 * (it.requests - it.answered)).checked_div(it.requests).unwrap_or(0);
         if let Some(worst) = samples().map(unanswered).max().filter(|it| *it > 0) {
-            write!(f, ", {worst} % of first requests unanswered at worst")?;
+            write!(f, ", up to {worst} % of requests failed on the first try")?;
         }
         if let Some(missing) = samples().filter_map(|it| it.missing).max().filter(|it| *it > 0) {
             write!(f, ", up to {missing} instances missing")?;
         }
         match self.judgement.recovery_us() {
-            Some(0) => write!(f, ", all agree at the first poll after the heal")?,
-            Some(recovery) => write!(f, ", all agree {:.0} ms after the heal", recovery as f64 / 1000.0)?,
+            Some(0) => write!(f, ", converged by the first poll after the fault")?,
+            Some(recovery) => write!(f, ", converged {:.0} ms after the fault", recovery as f64 / 1000.0)?,
             None => {}
         }
         if let Some(watched) = self.judgement.unrecovered_us() {
-            write!(f, ", not all agree {:.0} s after the heal", watched as f64 / 1e6)?;
+            write!(f, ", not converged {:.0} s after the fault", watched as f64 / 1e6)?;
         }
         if !header.unsupported.is_empty() {
             write!(f, "\n  {}", header.unsupported)?;

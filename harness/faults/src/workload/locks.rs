@@ -75,7 +75,7 @@ impl Locks {
                 Err(ClientError::Refused { body, .. }) => body.to_string(),
                 _ => String::new(),
             };
-            ensure!(!refusal(PLAIN).await.contains(NOT_IMPLEMENTED), "node {node} offers no locks");
+            ensure!(!refusal(PLAIN).await.contains(NOT_IMPLEMENTED), "node {node} does not support locks");
             let of_owners = refusal(REENTRANT).await;
             has_owners &= !of_owners.contains(NOT_IMPLEMENTED) && !of_owners.contains(NO_CODE);
         }

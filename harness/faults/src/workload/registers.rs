@@ -111,7 +111,7 @@ impl Registers {
             for (path, query) in [("/v1/ns/service", &occupant[..1]), ("/v1/ns/instance", &occupant)] {
                 while let Err(said) = self.try_each(Method::POST, path, query).await {
                     if began.elapsed() > SETUP_LIMIT {
-                        bail!("no node takes persistent data: {said}");
+                        bail!("no node accepts persistent writes: {said}");
                     }
                     sleep(Duration::from_millis(500)).await;
                 }

@@ -58,7 +58,7 @@ impl Settings {
             while let Some(server) = servers.next()
                 && self.change(server, setting).await != Outcome::Ok
             {
-                ensure!(began.elapsed() < SETUP_LIMIT, "no node takes an operator's settings by /v2");
+                ensure!(began.elapsed() < SETUP_LIMIT, "no node accepts an operator's changes through /v2");
                 sleep(PAUSE / 10).await;
             }
         }

@@ -34,10 +34,10 @@ pub(crate) struct AttackArgs {
     /// How long each attack lasts, at most 1m
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration)]
     duration: Duration,
-    /// The version that Tandem responds as
+    /// The API version that Tandem emulates
     #[arg(long = "as", value_name = "VERSION", default_value = DEFAULT_VERSION)]
     version: String,
-    /// Afterwards, attack real Nacos of that version too
+    /// Afterwards, also attack that version of Nacos
     #[arg(long)]
     with_nacos: bool,
     #[command(flatten)]

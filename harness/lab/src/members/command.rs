@@ -17,7 +17,7 @@ use tandem_targets::reference::FIRST_VERSION;
 
 use super::session::MixedSession;
 
-/// Put a server between two nodes of real Nacos 1.4.1, and judge what the members send each other.
+/// Run a server in a mixed cluster with two Nacos 1.4.1 nodes, and check the messages between the members.
 #[derive(Debug, Args)]
 pub(crate) struct MembersArgs {
     /// Servers to judge, one after the other

@@ -77,7 +77,7 @@ impl MixedSession {
             });
         }
         if wanted(membership::AREA) {
-            progress.status("membership: lists edited live, and a member the harness plays");
+            progress.status("membership: lists edited live, and a member that the harness simulates");
             cases.extend(membership::run(&cluster, real, subject, differences).await?);
         }
         if wanted(consensus::AREA) {
@@ -85,7 +85,7 @@ impl MixedSession {
             cases.extend(consensus::run(&mut cluster, real, subject, differences).await?);
         }
         if wanted(failures::AREA) {
-            progress.status("failures: owners that are silent or dead");
+            progress.status("failures: owners that are unresponsive or dead");
             cases.extend(failures::run(&mut cluster, real, subject, differences, &mut names).await?);
         }
         cluster.shutdown().await?;

@@ -64,7 +64,7 @@ pub(super) async fn complaints(
         played.extend(runner::run(&cases, &Vec::from_iter(subjects), None, &recordings, &options).await);
     }
     let runs: Vec<Results> = subjects.iter().map(|it| results(it, &played, &recordings)).collect();
-    let baseline = runs.first().context("no cases were played")?;
+    let baseline = runs.first().context("no cases were run")?;
     let expectations = Expectations::load(&compat.join("expectations.toml"))?;
     runs.iter().map(|run| judged(run, baseline, &expectations)).collect()
 }

@@ -58,7 +58,7 @@ pub(super) async fn complaints(protocol: Protocol, options: &LaunchOptions) -> R
 async fn of_run(number: u8, bug: Option<&'static Bug>, keys: &str, options: &LaunchOptions) -> Result<Vec<Complaint>> {
     let mut cluster = launch(&"3xtandem".parse()?, options).await?;
     // Behind relays, the nodes have other addresses than the one by which they name their leader.
-    let leader = leader::find(&cluster).await.context("no node tells of a leader")?;
+    let leader = leader::find(&cluster).await.context("no node reports a leader")?;
     let (follower, keys) = ((leader + 1) % cluster.nodes.len(), keys.replace("LEADER", &leader.to_string()));
     let mut scenario = Part::Registers.scenario()?;
     scenario.steps = vec![toml::from_str(&format!("do = 'partition'\nnodes = [{follower}]\nfor = 10\n{keys}"))?];

@@ -45,8 +45,8 @@ pub(crate) fn record_failure(image: &str, error: &anyhow::Error, progress: &dyn 
     // The second line is the first one that a container which ended has printed.
     let reason = format!("{error:#}").lines().take(2).collect::<Vec<_>>().join(" ");
     progress.line(&format!(
-        "The official image {image} cannot run here: {reason}\n\
-         Real Nacos is started from Maven instead. --reference maven skips the attempt with the image."
+        "The official image {image} cannot run here: {reason}\nNacos is started from Maven instead. Use --reference \
+         maven to skip the attempt with the image."
     ));
     attempts.insert(image.to_owned(), Attempt::Failed(reason));
     true

@@ -34,7 +34,7 @@ async fn remove_where(engine: &Engine, is_due: impl Fn(&str) -> bool) {
         if is_due(&run)
             && let Err(error) = engine.remove(&id).await
         {
-            tracing::warn!(%error, id, "a container that was left behind cannot be removed");
+            tracing::warn!(%error, id, "cannot remove a leftover container");
         }
     }
 }

@@ -62,8 +62,8 @@ pub(crate) fn variables(
     for (key, value) in &properties {
         ensure!(
             !key.contains(SEPARATORS) && !value.contains(SEPARATORS),
-            "a container or pod cannot get the property {key:?}, because its entry script splits properties at blanks; \
-             put it into conf/application.properties of the image"
+            "cannot pass the property {key:?} to a container or pod, because the entry script splits properties at \
+             spaces; put the property into conf/application.properties in the image"
         );
     }
     variables.extend(SECRETS.iter().filter_map(|(name, key)| Some((*name, (*properties.get(key)?).to_owned()))));

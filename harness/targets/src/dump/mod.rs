@@ -78,7 +78,8 @@ impl<R: std::io::BufRead> Changes<R> {
                 let is_lost = self.tables.is_match(&statement.text) && !self.harmless.is_match(&statement.text);
                 ensure!(
                     !is_lost,
-                    "the statement in line {} names a table of Nacos, and is of no known kind",
+                    "the statement in line {} refers to a Nacos table, but the harness does not support this kind of \
+                     statement",
                     statement.line
                 );
                 continue;
@@ -118,8 +119,8 @@ impl LaunchOptions {
         }
         let database = match (databases.get(preferred), databases.first(), databases.len()) {
             (Some(database), ..) | (_, Some(database), 1) => database,
-            (.., 0) => bail!("it has no table config_info, so it is no dump of the MySQL database of Nacos"),
-            _ => bail!("it has the databases {databases:?} of Nacos, and db.url.0 names none of them"),
+            (.., 0) => bail!("the file has no table config_info, so it is not a dump of a Nacos MySQL database"),
+            _ => bail!("the dump contains the Nacos databases {databases:?}, but db.url.0 specifies none of them"),
         };
         if let Some((_, line)) = not_utf_8.iter().find(|it| it.0 == *database) {
             bail!(

@@ -48,8 +48,8 @@ impl<R: BufRead> Statements<R> {
         loop {
             if self.at >= self.line.len() && !self.read_line()? {
                 let line = if statement.text.is_empty() { self.number } else { statement.line };
-                ensure!(within == Within::Code, "it is cut short: the text or comment of line {line} does not end");
-                ensure!(!self.awaits_end, "it is cut short: it lacks the line \"-- Dump completed\"");
+                ensure!(within == Within::Code, "the file is truncated: the string or comment in line {line} does not end");
+                ensure!(!self.awaits_end, "the file is truncated: it lacks the line \"-- Dump completed\"");
                 return Ok(Some(statement).filter(|it| !it.text.is_empty()));
             }
             if statement.text.is_empty() {
@@ -102,7 +102,7 @@ impl<R: BufRead> Statements<R> {
                     && rest.get(..10).is_some_and(|it| it.eq_ignore_ascii_case(b"DELIMITER ")) =>
                 {
                     let delimiter = rest[..to_line_end()][10..].trim_ascii();
-                    ensure!(!delimiter.is_empty(), "line {} names no delimiter", self.number);
+                    ensure!(!delimiter.is_empty(), "line {} does not specify a delimiter", self.number);
                     self.delimiter = delimiter.into();
                     (to_line_end(), false)
                 }

@@ -61,12 +61,12 @@ impl Guard {
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()
-            .with_context(|| format!("cannot start the guard process {}", program.display()))?;
+            .with_context(|| format!("cannot start the clean-up process {}", program.display()))?;
         let pipe = child.stdin.take();
         let stdout = child.stdout.take();
         let guard = Self { run: new_run_id(), child, pipe: Mutex::new(pipe) };
         if stdout.and_then(first_line).as_deref() != Some(READY) {
-            bail!("{} did not start as guard process", program.display());
+            bail!("{} did not start as the clean-up process", program.display());
         }
         guard.say(format_args!("run {}", guard.run));
         Ok(guard)
@@ -91,7 +91,7 @@ impl Guard {
     pub fn dir(&self, dir: &Path) {
         match dir.to_str() {
             Some(text) if !text.contains('\n') => self.say(format_args!("dir {text}")),
-            _ => tracing::warn!(dir = %dir.display(), "a directory with this name cannot be guarded"),
+            _ => tracing::warn!(dir = %dir.display(), "the clean-up process cannot handle a directory with this name"),
         }
     }
 
@@ -111,7 +111,7 @@ impl Guard {
         if let Some(open) = pipe.as_mut()
             && let Err(error) = open.write_all(format!("{line}\n").as_bytes())
         {
-            tracing::warn!(%error, "the guard process is gone; nothing cleans up if this process is killed");
+            tracing::warn!(%error, "the clean-up process has ended, so nodes and data will be left behind if this process is killed");
             *pipe = None;
         }
     }
@@ -123,7 +123,7 @@ impl Drop for Guard {
         let deadline = std::time::Instant::now() + END_TIMEOUT;
         while matches!(self.child.try_wait(), Ok(None)) {
             if std::time::Instant::now() > deadline {
-                tracing::warn!("the guard process is still cleaning up");
+                tracing::warn!("the clean-up process is still running");
                 return;
             }
             std::thread::sleep(Duration::from_millis(5));
@@ -180,7 +180,8 @@ fn find_program() -> anyhow::Result<PathBuf> {
         .take(3)
         .map(|dir| dir.join("tandem"))
         .find(|candidate| candidate.is_file())
-        .context("no `tandem` executable found beside this one to serve as guard process")
+        .context("cannot start the clean-up process, because there is no `tandem` executable in the directory of this \
+             program")
 }
 
 #[cfg(test)]

@@ -236,12 +236,12 @@ impl Inventory {
         if matches!(reply.status, 401 | 403) {
             let (name, user) = (call.name(), self.node.access.user());
             let remedy =
-                user.map_or("name a user with --user".to_owned(), |it| format!("the user {it:?} may not read it"));
+                user.map_or("specify a user with --user".to_owned(), |it| format!("the user {it:?} is not allowed to read it"));
             let path = name.split('?').next().unwrap_or_default().to_owned();
             let error = anyhow!(Forbidden { path, remedy });
             let is_hidden = self.is_tandem && self.is_open && name.contains("/v1/auth/");
             return Err(if is_hidden {
-                error.context(Hidden("without logins, Tandem shows them only to its own host"))
+                error.context(Hidden("without authentication, Tandem shows them only to requests from its own host"))
             } else {
                 error
             });
@@ -263,20 +263,20 @@ impl Inventory {
         if if reply.status == 200 { reply.body.is_empty() } else { is_missing() } {
             return Ok(Value::Null);
         }
-        ensure!(reply.status == 200, "{path} answers {}: {}", reply.status, excerpt(&body()));
+        ensure!(reply.status == 200, "{path} responds with {}: {}", reply.status, excerpt(&body()));
         // The body is left out, because it may be a content.
-        let mut json = reply.json().with_context(|| format!("{path} answers no JSON"))?;
+        let mut json = reply.json().with_context(|| format!("{path} does not respond with JSON"))?;
         match json["code"].as_i64() {
             None => Ok(json),
             Some(0 | 200) => Ok(json["data"].take()),
-            Some(code) => bail!("{path} answers with the code {code}: {}", excerpt(&text(&json, &["message"]))),
+            Some(code) => bail!("{path} responds with the code {code}: {}", excerpt(&text(&json, &["message"]))),
         }
     }
 
     /// As [`Self::find`], for something that every node has.
     pub async fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<Value> {
         match self.find(path, query).await? {
-            Value::Null => bail!("the node has no {path}"),
+            Value::Null => bail!("the node does not serve {path}"),
             found => Ok(found),
         }
     }

@@ -37,7 +37,7 @@ impl<T> Listed<T> {
     /// When the node counts more.
     pub fn whole(self) -> Result<Vec<T>> {
         let Self { entries, path, total } = self;
-        ensure!(entries.len() >= total, "{path} counts {total} entries, and lists {} distinct ones", entries.len());
+        ensure!(entries.len() >= total, "{path} reports {total} entries, but lists {} distinct entries", entries.len());
         Ok(entries)
     }
 }
@@ -85,7 +85,7 @@ impl Inventory {
         let paging = [("pageNo", &*number.to_string()), ("pageSize", &size.to_string())];
         let mut page = self.get(path, &[query, &paging].concat()).await?;
         let total = TOTALS.iter().find_map(|name| page[name].as_u64());
-        let total = total.with_context(|| format!("{path} answers no list"))?;
+        let total = total.with_context(|| format!("{path} does not respond with a list"))?;
         let entries = ENTRIES.iter().find_map(|name| page.get_mut(name)?.as_array_mut().map(std::mem::take));
         Ok((entries.unwrap_or_default(), total as usize))
     }

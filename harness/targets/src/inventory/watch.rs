@@ -104,7 +104,7 @@ async fn probe_until_silent(client: NacosClient, state: Arc<State>) {
         last_response = last_response.max(*state.last_reply.lock());
         let silence = last_response.elapsed();
         if silence >= SILENCE_MAX {
-            state.notify(format!("{}. It is left out.", state.hang()));
+            state.notify(format!("{}. It is excluded from the comparison.", state.hang()));
             state.has_hung.cancel();
             return;
         }

@@ -61,7 +61,7 @@ impl Job {
     /// Removes the job and its pods.
     pub async fn remove(self) {
         if let Err(error) = self.kubectl.run(&["delete", "job", &self.name, "--wait=false"]).await {
-            tracing::warn!("{error:#}; the job ends with its namespace");
+            tracing::warn!("{error:#}; the job will be removed with its namespace");
         }
     }
 }

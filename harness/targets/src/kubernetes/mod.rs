@@ -81,7 +81,7 @@ impl Kubernetes {
             }
             Kind::Docker(image) => (image.clone(), NodeKind::Docker, "unknown".to_owned()),
             Kind::Former(_) | Kind::Rnacos(_) | Kind::Url(_) => {
-                bail!("{kind} has no image for Kubernetes; tandem, nacos[@VERSION] and docker:IMAGE run there")
+                bail!("there is no Kubernetes image for {kind}; use tandem, nacos[@VERSION] or docker:IMAGE")
             }
         };
         Ok((image.clone(), Contents { kind, version, launch: "pod on Kubernetes", artifact: image }))

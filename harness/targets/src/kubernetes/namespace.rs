@@ -84,7 +84,7 @@ impl Namespace {
                 match State::of(pod) {
                     State::Running => running.push(name.to_owned()),
                     State::Pending(reason) => why = format!("{name}: {reason}"),
-                    State::Failed(reason) => bail!("the pod {name} does not run: {reason}"),
+                    State::Failed(reason) => bail!("the pod {name} is not running: {reason}"),
                 }
             }
             if running.len() == count {
@@ -92,7 +92,7 @@ impl Namespace {
                 return Ok(running);
             }
             let (up, limit) = (running.len(), self.start_limit);
-            ensure!(began.elapsed() < limit, "{up} of {count} pods run after {} s ({why})", limit.as_secs());
+            ensure!(began.elapsed() < limit, "{up} of {count} pods are running after {} s ({why})", limit.as_secs());
             sleep(POLL).await;
         }
     }

@@ -145,7 +145,7 @@ impl Runtime for Pod {
 
     fn start(&mut self) -> Done<'_> {
         Box::pin(async move {
-            ensure!(self.name.is_none(), "the node is running already");
+            ensure!(self.name.is_none(), "the node is already running");
             self.finish_removal().await?;
             self.lives += 1;
             let name = format!("{}-{}", self.node, self.lives);

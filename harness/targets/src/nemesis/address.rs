@@ -11,7 +11,7 @@ use crate::Cluster;
 pub(super) async fn change(cluster: &mut Cluster, node: usize) -> Result<()> {
     let [old, new] = own_network(cluster)?.change_address(node)?.map(|address| address.to_string());
     let update = |text: &mut OsString| *text = text.to_string_lossy().replace(&old, &new).into();
-    let command = &mut cluster.runtime(node)?.as_process().context("the node is no process")?.command;
+    let command = &mut cluster.runtime(node)?.as_process().context("the node is not a local process")?.command;
     command.args.iter_mut().for_each(update);
     command.variables.iter_mut().for_each(|(_, value)| update(value));
     if let Some(node) = cluster.nodes.get_mut(node) {

@@ -48,7 +48,8 @@ pub fn find_library() -> Result<PathBuf, String> {
     let named = std::env::var_os(LIBRARY_VARIABLE).map(PathBuf::from);
     let usual = FOLDERS.iter().map(|folder| Path::new(folder).join(LIBRARY));
     named.into_iter().chain(usual).find(|path| path.is_file()).ok_or_else(|| {
-        format!("clock jumps need {LIBRARY}; install the package libfaketime (or faketime), or name it in {LIBRARY_VARIABLE}")
+        format!("clock jumps need {LIBRARY}; install the package libfaketime (or faketime), or set {LIBRARY_VARIABLE} to \
+             its path")
     })
 }
 
@@ -97,7 +98,7 @@ fn home(cluster: &Cluster, node: usize) -> Option<&Path> {
 }
 
 pub(super) fn set(cluster: &Cluster, nodes: &[usize], by_ms: i64) -> anyhow::Result<()> {
-    nodes.iter().try_for_each(|node| write(home(cluster, *node).context("a node without a directory")?, by_ms))
+    nodes.iter().try_for_each(|node| write(home(cluster, *node).context("the node has no directory")?, by_ms))
 }
 
 /// Compares the time in each node's answers with the clock of this machine.
@@ -107,14 +108,14 @@ pub(super) async fn tell(cluster: &Cluster, nodes: &[usize], by_ms: i64) -> Proo
         let Some(node) = cluster.nodes.get(*i) else { continue };
         let off_ms = match cluster.clock_ahead_ms(node).await {
             Ok(off_ms) => off_ms,
-            Err(why) => return Proof::new(false, format!("node {i} does not tell its time: {why}")),
+            Err(why) => return Proof::new(false, format!("node {i} does not report its time: {why}")),
         };
         if u128::from(off_ms.abs_diff(by_ms)) > TOLERANCE.as_millis() {
             others.push(format!("node {i} is off by {off_ms} ms"));
         }
     }
     if others.is_empty() {
-        Proof::new(true, format!("the time in answers of {} is off by {by_ms} ms", list(nodes)))
+        Proof::new(true, format!("the time in the responses of {} is off by {by_ms} ms", list(nodes)))
     } else {
         Proof::new(false, others.join(", "))
     }

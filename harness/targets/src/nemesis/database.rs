@@ -60,7 +60,7 @@ pub(super) async fn restore(cluster: &Cluster) -> Result<()> {
 pub(super) fn is_frozen(cluster: &Cluster, expected: bool) -> Proof {
     let is_frozen = of(cluster).is_ok_and(|database| database.process.is_frozen());
     let state = if is_frozen { "stopped" } else { "running" };
-    Proof::new(is_frozen == expected, format!("the kernel says {state} of the database server"))
+    Proof::new(is_frozen == expected, format!("the kernel reports the database server as {state}"))
 }
 
 /// Proves that a restore would take something back.

@@ -51,7 +51,7 @@ fn c_string(text: &str) -> anyhow::Result<std::ffi::CString> {
 /// The data folder of a node.
 fn data_of(cluster: &Cluster, node: usize) -> anyhow::Result<PathBuf> {
     let home = cluster.node(node)?.logs.as_deref().and_then(Path::parent);
-    Ok(home.context("a node without a directory")?.join("data"))
+    Ok(home.context("the node has no directory")?.join("data"))
 }
 
 /// Runs `work` on a node's data folder, in the namespace of the node.
@@ -61,8 +61,8 @@ fn within<T: Send>(
     work: impl FnOnce(&Path) -> anyhow::Result<T> + Send,
 ) -> anyhow::Result<T> {
     let data = data_of(cluster, node)?;
-    let namespace = own_network(cluster)?.namespace(node).context("a node without a namespace")?;
-    namespace.within(|| work(&data))?.with_context(|| format!("the data folder of node {node}"))
+    let namespace = own_network(cluster)?.namespace(node).context("the node has no network namespace")?;
+    namespace.within(|| work(&data))?.with_context(|| format!("the data directory of node {node}"))
 }
 
 /// Runs `work` on the data folders of several nodes.
@@ -77,7 +77,7 @@ pub(super) fn each(
 /// Shrinks the file system to the size of its contents.
 pub(super) fn fill(data: &Path) -> anyhow::Result<()> {
     for _ in 0..FILL_TRIES {
-        let now = statvfs(data).context("cannot see what is used")?;
+        let now = statvfs(data).context("cannot read the disk usage")?;
         // A size of 0 would mean no limit.
         let used = now.f_blocks.saturating_sub(now.f_bfree).max(1) * now.f_frsize;
         match resize(data, used) {
@@ -96,15 +96,15 @@ fn resize(data: &Path, bytes: u64) -> Result<(), Errno> {
 /// Covers the folder with a read-only view of itself. The whole file system cannot become read-only while a file in it
 /// is open for writing.
 pub(super) fn make_read_only(data: &Path) -> anyhow::Result<()> {
-    mount_bind(data, data).context("cannot mount the folder over itself")?;
+    mount_bind(data, data).context("cannot mount the directory over itself")?;
     let flags = MountFlags::BIND | MountFlags::RDONLY | MountFlags::NOSUID | MountFlags::NODEV;
-    mount_remount(data, flags, c"").context("cannot make the folder read-only")
+    mount_remount(data, flags, c"").context("cannot make the directory read-only")
 }
 
 /// Reverts all faults of a folder.
 pub(super) fn heal(data: &Path) -> anyhow::Result<()> {
-    while statvfs(data).context("cannot see how it is mounted")?.f_flag.contains(StatVfsMountFlags::RDONLY) {
-        unmount(data, UnmountFlags::DETACH).context("cannot uncover the folder")?;
+    while statvfs(data).context("cannot read the mount flags")?.f_flag.contains(StatVfsMountFlags::RDONLY) {
+        unmount(data, UnmountFlags::DETACH).context("cannot unmount the directory")?;
     }
     resize(data, DATA_BYTES).context("cannot make the file system larger")
 }
@@ -114,7 +114,7 @@ pub(super) fn wipe(cluster: &Cluster, nodes: &[usize]) -> anyhow::Result<usize> 
     let mut removed = 0;
     for node in nodes {
         if cluster.node(*node)?.pid.is_some() {
-            bail!("node {node} runs; its data folder is emptied only while it does not");
+            bail!("cannot empty the data directory of node {node} while the node is running");
         }
         removed += within(cluster, *node, |data| {
             heal(data)?;
@@ -135,8 +135,8 @@ pub(super) fn are_empty(cluster: &Cluster, nodes: &[usize], removed: usize) -> P
     let left: anyhow::Result<usize> =
         nodes.iter().map(|node| within(cluster, *node, |data| count(data).context("cannot read it"))).sum();
     match left {
-        Ok(0) => Proof::new(true, format!("{removed} files removed, the data folder of {} is empty", list(nodes))),
-        Ok(left) => Proof::new(false, format!("{left} files in the data folder of {}", list(nodes))),
+        Ok(0) => Proof::new(true, format!("{removed} files removed, the data directory of {} is empty", list(nodes))),
+        Ok(left) => Proof::new(false, format!("{left} files remain in the data directory of {}", list(nodes))),
         Err(error) => Proof::new(false, format!("{error:#}")),
     }
 }
@@ -173,9 +173,9 @@ pub(super) fn refuses(cluster: &Cluster, nodes: &[usize], with: Errno) -> Proof 
             };
             if outcomes.iter().all(expected) {
                 let error = io::Error::from_raw_os_error(with.raw_os_error());
-                return Proof::new(true, format!("writing to the data folder of {} fails: {error}", list(nodes)));
+                return Proof::new(true, format!("writing to the data directory of {} fails: {error}", list(nodes)));
             }
-            Proof::new(false, format!("writing to the data folders of {} comes to {outcomes:?}", list(nodes)))
+            Proof::new(false, format!("writing to the data directories of {} gave {outcomes:?}", list(nodes)))
         }
     }
 }
@@ -183,10 +183,10 @@ pub(super) fn refuses(cluster: &Cluster, nodes: &[usize], with: Errno) -> Proof 
 pub(super) fn accepts(cluster: &Cluster, nodes: &[usize]) -> Proof {
     match outcomes(cluster, nodes) {
         Ok(outcomes) if outcomes.iter().all(Result::is_ok) => {
-            Proof::new(true, format!("{PROBE_BYTES} bytes written to the data folder of {}", list(nodes)))
+            Proof::new(true, format!("{PROBE_BYTES} bytes written to the data directory of {}", list(nodes)))
         }
         Ok(outcomes) => {
-            Proof::new(false, format!("writing to the data folders of {} comes to {outcomes:?}", list(nodes)))
+            Proof::new(false, format!("writing to the data directories of {} gave {outcomes:?}", list(nodes)))
         }
         Err(error) => Proof::new(false, format!("{error:#}")),
     }

@@ -77,7 +77,7 @@ pub(super) fn disturbed(cluster: &Cluster, before: &Tally) -> Proof {
     .collect::<Vec<_>>()
     .join(", ");
     if what.is_empty() {
-        return Proof::new(false, "no packet met the rule");
+        return Proof::new(false, "no packet matched the rule");
     }
     let mut hit: Vec<_> = since.iter().filter(|(_, counts)| counts.disturbed() > 0).collect();
     hit.sort_by_key(|(_, counts)| std::cmp::Reverse(counts.disturbed()));
@@ -93,7 +93,7 @@ pub(super) fn passing(cluster: &Cluster, before: &Tally) -> Proof {
     if before.is_empty() {
         return Proof::new(true, "no link had a rule");
     }
-    Proof::new(all.forwarded > 0, format!("{} packets passed in {} healed directions", all.forwarded, before.len()))
+    Proof::new(all.forwarded > 0, format!("{} packets passed in {} restored directions", all.forwarded, before.len()))
 }
 
 /// Proves that the second host of the clients has lost packets, or loses none any more.

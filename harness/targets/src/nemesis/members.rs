@@ -16,7 +16,7 @@ const ELECTION_LIMIT: Duration = Duration::from_secs(10);
 
 pub(super) fn capability(cluster: &Cluster) -> Result<(), String> {
     if cluster.nodes.len() < 2 {
-        return Err(format!("{} has no list of members", cluster.target));
+        return Err(format!("{} has no member list", cluster.target));
     }
     (0..cluster.nodes.len()).try_for_each(|node| cluster.can(node, Capability::EditMembers))
 }
@@ -25,7 +25,7 @@ pub(super) fn capability(cluster: &Cluster) -> Result<(), String> {
 pub(super) fn command_capability(cluster: &Cluster, node: usize) -> Result<(), String> {
     let node = cluster.node(node).map_err(|error| error.to_string())?;
     if node.kind == NodeKind::Nacos && matches!(node.version.as_str(), "1.1.4" | "1.3.0") {
-        return Err(format!("Nacos {} takes no commands for its Raft group", node.version));
+        return Err(format!("Nacos {} accepts no commands for its Raft group", node.version));
     }
     Ok(())
 }
@@ -60,9 +60,9 @@ pub(super) async fn know(cluster: &Cluster, member: usize, expected: bool) -> Pr
     }
     let verb = if expected { "list" } else { "do not list" };
     match (asked.is_empty(), others.is_empty()) {
-        (true, _) => Proof::new(false, "no other node runs"),
+        (true, _) => Proof::new(false, "no other node is running"),
         (_, true) => Proof::new(true, format!("{} {verb} {address}", list(&asked))),
-        _ => Proof::new(false, format!("not so yet at {}", list(&others))),
+        _ => Proof::new(false, format!("the member list has not changed yet on {}", list(&others))),
     }
 }
 
@@ -81,7 +81,7 @@ pub(super) async fn leader(cluster: &Cluster, node: usize) -> Option<String> {
 
 /// Sends a command about `node` to that node (`compat/spec/jraft.md` B-17).
 pub(super) async fn command(cluster: &Cluster, node: usize, command: &str) -> anyhow::Result<()> {
-    let value = raft_address(cluster, node).ok_or_else(|| anyhow::anyhow!("node {node} has no raft port"))?;
+    let value = raft_address(cluster, node).ok_or_else(|| anyhow::anyhow!("node {node} has no Raft port"))?;
     let (node, mut body) = (cluster.node(node)?, json!({"command": command, "value": value}));
     // From Nacos 2.0 on, persistent data is in several groups. A command without a group is for all.
     if command != SNAPSHOT || !cluster.is_nacos_2() {
@@ -108,12 +108,12 @@ pub(super) async fn leads(cluster: &Cluster, to: usize, before: Option<&str>) ->
     let now = leader(cluster, to).await;
     match (before, now) {
         (Some(before), _) if Some(before) == wanted.as_deref() => {
-            Proof::new(false, format!("node {to} ({before}) led before"))
+            Proof::new(false, format!("node {to} ({before}) was already the leader"))
         }
         (before, now) if now.is_some() && now == wanted => Proof::new(
             true,
-            format!("{} leads, before it {}", now.unwrap_or_default(), before.unwrap_or("nobody that was known")),
+            format!("the leader is {}, and was {}", now.unwrap_or_default(), before.unwrap_or("unknown")),
         ),
-        (_, now) => Proof::new(false, format!("{} leads", now.as_deref().unwrap_or("nobody that is known"))),
+        (_, now) => Proof::new(false, format!("the leader is {}", now.as_deref().unwrap_or("unknown"))),
     }
 }

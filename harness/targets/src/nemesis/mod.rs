@@ -228,7 +228,7 @@ pub fn capability(action: &Action, cluster: &Cluster) -> Result<(), String> {
     }
     match action {
         _ if action.needs_own_network() && cluster.is_on_kubernetes() => {
-            Err("on Kubernetes the harness controls no network, disk or clock".to_owned())
+            Err("on Kubernetes, the harness cannot inject network, disk or clock faults".to_owned())
         }
         Action::Kill { .. }
         | Action::Stop { .. }
@@ -334,7 +334,7 @@ pub async fn proof(cluster: &Cluster, applied: &Applied) -> Proof {
         Action::AddMember { member } => members::know(cluster, *member, true).await,
         Action::TransferLeader { to } => members::leads(cluster, *to, before.leader.as_deref()).await,
         // The command succeeds only after the snapshot was taken.
-        Action::Snapshot { nodes } => Proof::new(true, format!("taken at {}", list(nodes))),
+        Action::Snapshot { nodes } => Proof::new(true, format!("taken on {}", list(nodes))),
     }
 }
 
@@ -393,7 +393,7 @@ fn needs_own_network(cluster: &Cluster) -> Result<(), String> {
     match cluster.fabric() {
         Some(_) => Ok(()),
         None => Err(format!(
-            "{} was not launched with a network of its own, which only processes on a machine with namespaces have",
+            "{} was not started in an isolated network, which needs local processes and support for network namespaces",
             cluster.target
         )),
     }
@@ -402,7 +402,7 @@ fn needs_own_network(cluster: &Cluster) -> Result<(), String> {
 fn own_network(cluster: &Cluster) -> anyhow::Result<&crate::network::Fabric> {
     match cluster.fabric() {
         Some(fabric) => Ok(fabric),
-        None => bail!("{} has no network of its own", cluster.target),
+        None => bail!("{} has no isolated network", cluster.target),
     }
 }
 

@@ -36,12 +36,12 @@ pub(super) async fn are_gone(cluster: &Cluster, nodes: &[usize], before: &[Optio
         }
     }
     if ran.len() < nodes.len() {
-        return Proof::new(false, format!("of {}, {} ran before", list(nodes), ran.len()));
+        return Proof::new(false, format!("of {}, only {} were running before", list(nodes), ran.len()));
     }
     if !alive.is_empty() {
-        return Proof::new(false, format!("still there: the process of {}", list(&alive)));
+        return Proof::new(false, format!("the process of {} is still running", list(&alive)));
     }
-    Proof::new(true, format!("gone: {} of {}", ran.join(", "), list(nodes)))
+    Proof::new(true, format!("ended: {} of {}", ran.join(", "), list(nodes)))
 }
 
 pub(super) fn are_new(cluster: &Cluster, nodes: &[usize], before: &[Option<Identity>]) -> Proof {
@@ -69,8 +69,8 @@ pub(super) async fn are_frozen(cluster: &Cluster, nodes: &[usize], expected: boo
     }
     let state = if expected { "stopped" } else { "running" };
     if others.is_empty() {
-        Proof::new(true, format!("the kernel says {state} of {}", list(nodes)))
+        Proof::new(true, format!("the kernel reports the state {state} for {}", list(nodes)))
     } else {
-        Proof::new(false, format!("the kernel does not say {state} of {}", list(&others)))
+        Proof::new(false, format!("the kernel does not report the state {state} for {}", list(&others)))
     }
 }

@@ -100,10 +100,10 @@ impl Fabric {
         mount: impl Fn(usize) -> anyhow::Result<()> + Sync,
     ) -> anyhow::Result<Self> {
         if !namespace::is_apart() {
-            bail!("a cluster with a network of its own is launched from inside of a namespace only");
+            bail!("a cluster with an isolated network can be started only from inside a namespace");
         }
         if nodes > NODES_MAX {
-            bail!("a network of its own has room for {NODES_MAX} nodes, not for {nodes}");
+            bail!("an isolated network supports {NODES_MAX} nodes, but the target has {nodes}");
         }
         // One namespace may reach several clusters of this process, so each cluster has its own addresses.
         static SUBNET: AtomicU8 = AtomicU8::new(0);
@@ -146,7 +146,7 @@ impl Fabric {
     /// Gives a node an unused address. Only clients still reach it at the old one. Returns the old and the new address.
     pub(crate) fn change_address(&self, node: usize) -> anyhow::Result<[Ipv4Addr; 2]> {
         let unused = Endpoint::at(self.switch.with_lines(|lines, _| lines.addresses_given()));
-        ensure!(unused.port() <= NODES_MAX, "a network of its own has only {NODES_MAX} addresses for nodes");
+        ensure!(unused.port() <= NODES_MAX, "an isolated network has only {NODES_MAX} addresses for nodes");
         let new = self.address(unused);
         let old = self.switch.with_lines(|lines, _| lines.change_address(Endpoint::Node(node).port(), new));
         let (old, namespace) = old.zip(self.namespace(node)).with_context(|| format!("there is no node {node}"))?;

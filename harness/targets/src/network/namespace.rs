@@ -48,7 +48,7 @@ impl Namespace {
     /// Creates a network namespace with a loopback device and a device to the switch.
     pub(super) fn with_device(address: Ipv4Addr) -> anyhow::Result<(Self, SyncDevice)> {
         in_thread(|| {
-            unshare(CloneFlags::CLONE_NEWNET).context("cannot make a network namespace")?;
+            unshare(CloneFlags::CLONE_NEWNET).context("cannot create a network namespace")?;
             netlink::set_up(netlink::LOOPBACK)?;
             let device = open_device(DEVICE, &[address])?;
             Ok((Self { net: own("net")?, device: device.if_index()?, mounts: None }, device))
@@ -67,9 +67,9 @@ impl Namespace {
     /// Adds a mount namespace. `mount` runs inside of it, and its changes are invisible outside.
     pub(crate) fn with_mounts(self, mount: impl FnOnce() -> anyhow::Result<()> + Send) -> anyhow::Result<Self> {
         let mounts = in_thread(|| {
-            unshare(CloneFlags::CLONE_NEWNS).context("cannot make a mount namespace")?;
+            unshare(CloneFlags::CLONE_NEWNS).context("cannot create a mount namespace")?;
             let private = rustix::mount::MountPropagationFlags::PRIVATE | rustix::mount::MountPropagationFlags::REC;
-            rustix::mount::mount_change("/", private).context("cannot keep mounts to the namespace")?;
+            rustix::mount::mount_change("/", private).context("cannot make the mounts private to the namespace")?;
             mount()?;
             own("mnt")
         })??;
@@ -82,7 +82,7 @@ impl Namespace {
             setns(self.net.as_fd(), CloneFlags::CLONE_NEWNET).context("cannot enter a network namespace")?;
             if let Some(mounts) = &self.mounts {
                 // Threads share their working directory, and the kernel refuses to move a thread that does.
-                unshare(CloneFlags::CLONE_FS).context("cannot have a working directory of its own")?;
+                unshare(CloneFlags::CLONE_FS).context("cannot unshare the working directory")?;
                 setns(mounts.as_fd(), CloneFlags::CLONE_NEWNS).context("cannot enter a mount namespace")?;
             }
             Ok(work())
@@ -102,8 +102,8 @@ pub(super) fn open_device(name: &str, addresses: &[Ipv4Addr]) -> anyhow::Result<
         .name(name)
         .mtu(MTU)
         .build_sync()
-        .context("cannot make a network device from /dev/net/tun")?;
-    device.set_nonblocking(true).context("cannot read a network device without waiting")?;
+        .context("cannot create a network device from /dev/net/tun")?;
+    device.set_nonblocking(true).context("cannot make a network device non-blocking")?;
     let index = device.if_index().context("a network device without index")?;
     netlink::set_up(index)?;
     netlink::lengthen_queue(index, DEVICE_QUEUE)?;
@@ -164,7 +164,7 @@ fn run_inside<T, F>(side: ClientSide, work: impl FnOnce(ClientSide) -> F) -> any
 where
     F: Future<Output = anyhow::Result<T>>,
 {
-    unshare(CloneFlags::CLONE_NEWNET).context("cannot make a network namespace")?;
+    unshare(CloneFlags::CLONE_NEWNET).context("cannot create a network namespace")?;
     netlink::set_up(netlink::LOOPBACK)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let result = runtime.block_on(work(side));

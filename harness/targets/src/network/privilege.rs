@@ -16,8 +16,8 @@ use super::namespace::Namespace;
 pub const REQUIRE_VARIABLE: &str = "TANDEM_REQUIRE_NAMESPACES";
 
 /// Instructions for enabling namespaces.
-const HOW: &str = "faults of network and disk need root, or a kernel that lets users make user namespaces (sysctl \
-    user.max_user_namespaces above 0, kernel.apparmor_restrict_unprivileged_userns=0), and the device /dev/net/tun";
+const HOW: &str = "network and disk faults need the device /dev/net/tun, and either root or a kernel that lets users \
+    create user namespaces (sysctl user.max_user_namespaces above 0, kernel.apparmor_restrict_unprivileged_userns=0)";
 
 /// Bits of the kernel's capability sets.
 const CAP_NET_ADMIN: u32 = 12;
@@ -30,7 +30,7 @@ const CAP_SYS_ADMIN: u32 = 21;
 /// A sentence with the requirements and the missing part.
 pub fn check() -> Result<(), String> {
     static FOUND: OnceLock<Result<(), String>> = OnceLock::new();
-    FOUND.get_or_init(|| try_out().map_err(|error| format!("{HOW}; here, {error:#}"))).clone()
+    FOUND.get_or_init(|| try_out().map_err(|error| format!("{HOW}; on this machine: {error:#}"))).clone()
 }
 
 fn try_out() -> anyhow::Result<()> {

@@ -129,14 +129,14 @@ impl Hold {
         let names = |check: Check| self.checks.iter().any(|it| it == check.name());
         ensure!(
             self.writes_within.is_some() || !names(Check::WritePause),
-            "write-pause is held to the time `writes-within`, which is not said"
+            "the check write-pause needs a time limit; set `writes-within`"
         );
         let is_bounded = self.answered.is_some() || self.answered_within.is_some();
         ensure!(
             is_bounded || !names(Check::Availability),
-            "availability is held to the share `answered` or the time `answered-within`, and neither is said"
+            "the check availability needs a bound; set the fraction `answered` or the time `answered-within`"
         );
-        ensure!(self.answered.is_none_or(|it| (0.0..=1.0).contains(&it)), "`answered` is a share: 0 to 1");
+        ensure!(self.answered.is_none_or(|it| (0.0..=1.0).contains(&it)), "`answered` must be a fraction from 0 to 1");
         Ok(())
     }
 }

@@ -97,31 +97,32 @@ impl Default for LoadSpec {
 impl LoadSpec {
     pub(super) fn check(&self) -> Result<()> {
         ensure!((1..=1000).contains(&self.services), "`services` is 1 to 1000");
-        ensure!(self.instances <= 100_000, "`instances` is at most 100000");
+        ensure!(self.instances <= 100_000, "`instances` must be at most 100000");
         ensure!(
             self.rate <= 10_000 && (1..=10_000).contains(&self.fill_rate),
-            "`rate` and `fill-rate` are at most 10000"
+            "`rate` must be at most 10000, and `fill-rate` must be from 1 to 10000"
         );
         ensure!((0.1..=50.0).contains(&self.sweeps), "`sweeps` is 0.1 to 50");
-        ensure!(self.subscribers <= 1000, "`subscribers` is at most 1000");
-        ensure!(self.registers <= 1000, "`registers` is at most 1000");
-        ensure!(self.publishes <= 1000, "`publishes` is at most 1000");
+        ensure!(self.subscribers <= 1000, "`subscribers` must be at most 1000");
+        ensure!(self.registers <= 1000, "`registers` must be at most 1000");
+        ensure!(self.publishes <= 1000, "`publishes` must be at most 1000");
         ensure!((1..=100).contains(&self.processes), "`processes` is 1 to 100");
         ensure!((1..=10_000).contains(&self.turns), "`turns` is 1 to 10000");
-        ensure!(self.beat.is_none_or(|it| it >= Seconds::new(1)), "`beat` is at least 1 s");
-        ensure!(self.groups.iter().all(|it| it.share > 0 && !it.servers.is_empty()), "a group has a share and servers");
+        ensure!(self.beat.is_none_or(|it| it >= Seconds::new(1)), "`beat` must be at least 1 s");
+        ensure!(self.groups.iter().all(|it| it.share > 0 && !it.servers.is_empty()), "every group needs a `share` above 0 and at least one entry in `servers`");
         ensure!(
             self.grpc_at.is_none() || self.rate == 0 && self.groups.is_empty(),
-            "clients that speak gRPC stay and know all servers: `rate` is 0, and there is no group"
+            "with `grpc-at`, clients never leave and know all servers, so set `rate` to 0 and remove the groups"
         );
-        ensure!(!self.silent || self.dies > 0, "`silent` is about clients that die: `dies` is not 0");
-        ensure!(self.probe.len() != 1, "`probe` names at least two nodes");
+        ensure!(!self.silent || self.dies > 0, "`silent` applies to clients that die, so `dies` must be above 0");
+        ensure!(self.probe.len() != 1, "`probe` must specify at least two nodes");
         let fixed = |it: &Selector| {
             !matches!(it, Selector::Leader | Selector::Follower | Selector::Followers | Selector::Others)
         };
         ensure!(
             self.groups.iter().flat_map(|it| &it.servers).chain(&self.probe).chain(&self.grpc_at).all(fixed),
-            "clients are bound before the first step, to nodes that stay what they are: not to a leader or a follower"
+            "clients are assigned to nodes before the first step, so their nodes cannot be selected by a role that \
+             changes, such as leader or follower"
         );
         Ok(())
     }

@@ -138,7 +138,7 @@ impl Scenario {
             .and_then(|text| Ok(text.into_toml()?))
             .with_context(|| format!("cannot read {}", path.display()))?;
         let name = path.file_stem().map(|it| it.to_string_lossy().into_owned()).unwrap_or_default();
-        let as_written = Self::parse(&name, &text).with_context(|| format!("{} is no scenario", path.display()))?;
+        let as_written = Self::parse(&name, &text).with_context(|| format!("{} is not a valid scenario", path.display()))?;
         if settings.is_empty() {
             return Ok(as_written);
         }
@@ -149,7 +149,7 @@ impl Scenario {
                 .map_err(|error| anyhow::Error::msg(typos::with_hint(error.message())))?
                 .finished(&name)
         };
-        changed().with_context(|| format!("the settings do not fit the scenario {name}"))
+        changed().with_context(|| format!("--set cannot be applied to the scenario {name}"))
     }
 
     /// Parses the text of a scenario called `name`.
@@ -199,7 +199,7 @@ impl Scenario {
 
     fn check(&self) -> Result<()> {
         ensure!(!self.title.trim().is_empty(), "`title` is empty");
-        ensure!(!self.why.trim().is_empty(), "`why` is empty: say what the scenario is for");
+        ensure!(!self.why.trim().is_empty(), "`why` is empty; describe what the scenario tests");
         ensure!(!self.steps.is_empty(), "there is no [[step]], so nothing would happen");
         let steps: u64 = self.steps.iter().map(|it| u64::from(it.times.unwrap_or(1))).sum();
         ensure!(steps <= STEPS_MAX, "there are {steps} steps with their repetitions; the limit is {STEPS_MAX}");
@@ -242,11 +242,11 @@ impl Scenario {
         );
         ensure!(
             load.publishes > 0 || !self.does(Action::RestoreDatabase),
-            "a restore of the database needs configurations to take back: [load] publishes = …"
+            "restoring the database needs configuration changes to undo: [load] publishes = …"
         );
         let mut shapes = BTreeSet::new();
         for it in &self.not_for {
-            ensure!(shapes.insert(it.shape), "[[not-for]] names {} twice", it.shape);
+            ensure!(shapes.insert(it.shape), "[[not-for]] specifies {} twice", it.shape);
         }
         Ok(())
     }
@@ -273,7 +273,7 @@ impl Scenario {
     /// whether a node of the target runs a former commit.
     pub(crate) fn unsuitable(&self, shape: Shape, nodes: usize, has_former: bool) -> Option<String> {
         if self.upgrades() && !has_former {
-            return Some("there is nothing to upgrade; name a former commit, as in 3xtandem@7834b002".to_owned());
+            return Some("there is nothing to upgrade; specify a previous commit, as in 3xtandem@7834b002".to_owned());
         }
         if let Some(it) = self.not_for.iter().find(|it| it.shape == shape) {
             return Some(it.reason.clone());

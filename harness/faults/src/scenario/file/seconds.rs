@@ -62,5 +62,5 @@ pub fn duration_of(text: &str) -> Result<SignedDuration, String> {
         Ok(seconds) => SignedDuration::try_from_secs_f64(seconds),
         Err(_) => text.parse(),
     };
-    time.map_err(|_| format!("{text:?} is no time; write for example 30s, 500ms or 1m30s"))
+    time.map_err(|_| format!("{text:?} is not a duration; write for example 30s, 500ms or 1m30s"))
 }

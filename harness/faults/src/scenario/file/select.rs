@@ -55,12 +55,12 @@ impl FromStr for Selector {
         if let Some(service) = text.strip_prefix("owner-of:") {
             return match service.parse() {
                 Ok(service) => Ok(Self::OwnerOf(service)),
-                Err(_) => bail!("{text:?} names no service: write owner-of:0 for the first one of the load"),
+                Err(_) => bail!("{text:?} does not specify a service; write owner-of:0 for the first service of the load"),
             };
         }
         if let Some(kind) = text.strip_prefix("kind:") {
             let kinds = NodeKind::ALL.map(NodeKind::name);
-            ensure!(kinds.contains(&kind), "{text:?} is no kind of node{}", typos::hint(kind, kinds));
+            ensure!(kinds.contains(&kind), "{text:?} is not a kind of node{}", typos::hint(kind, kinds));
             return Ok(Self::Kind(kind.to_owned()));
         }
         if let Ok(number) = text.parse() {
@@ -96,7 +96,7 @@ enum Written {
 impl<'de> Deserialize<'de> for Selector {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let written = Written::deserialize(deserializer)
-            .map_err(|_| D::Error::custom("a node is a number from 0 on, or a word in quotes such as \"leader\""))?;
+            .map_err(|_| D::Error::custom("a node must be a number from 0 on, or a word in quotes such as \"leader\""))?;
         match written {
             Written::Number(number) => Ok(Self::Number(number)),
             Written::Word(word) => word.parse().map_err(D::Error::custom),

@@ -36,9 +36,9 @@ impl Setting {
                 Value::Array(items) => {
                     let count = items.len();
                     let item = part.parse::<usize>().ok().and_then(|number| items.get_mut(number.checked_sub(1)?));
-                    item.with_context(|| format!("in {:?}, {part:?} is no number from 1 to {count}", self.key))?
+                    item.with_context(|| format!("in {:?}, {part:?} is not a number from 1 to {count}", self.key))?
                 }
-                _ => bail!("in {:?}, the key before {part:?} is no table", self.key),
+                _ => bail!("in {:?}, the key before {part:?} is not a table", self.key),
             };
         }
         place.clone_from(&self.value);

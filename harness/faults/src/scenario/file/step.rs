@@ -211,11 +211,11 @@ impl Step {
 
     pub(super) fn check(&self, services: u32) -> Result<()> {
         use Action as A;
-        ensure!(self.at.is_none() || self.after.is_none(), "is due `at` a time or `after` the step before, not both");
-        ensure!(self.times != Some(0), "`times` is at least 1");
+        ensure!(self.at.is_none() || self.after.is_none(), "set either `at` or `after`, but not both");
+        ensure!(self.times != Some(0), "`times` must be at least 1");
         let needs_nodes = self.action.takes_nodes() && self.action != A::TransferLeader;
-        ensure!(!needs_nodes || !self.nodes.is_empty(), "names no `nodes`");
-        ensure!(!self.nodes.contains(&Selector::Others), "\"others\" stands in `from` alone");
+        ensure!(!needs_nodes || !self.nodes.is_empty(), "`nodes` is missing");
+        ensure!(!self.nodes.contains(&Selector::Others), "\"others\" is allowed only in `from`");
         for selector in self.nodes.iter().chain(&self.from) {
             if let Selector::OwnerOf(service) = selector {
                 ensure!(*service < services, "there is no service {service}; [load] has {services}");
@@ -223,19 +223,19 @@ impl Step {
         }
         self.check_fields()?;
         let percent = self.percent.unwrap_or(1.0);
-        ensure!(percent > 0.0 && percent <= 100.0, "`percent` is above 0 and at most 100");
-        ensure!(self.rate != Some(0), "`rate` is at least 1 kB/s");
-        ensure!(self.by.is_none_or(|by| by.is_finite() && by.abs() <= 1e9), "`by` is no jump of a clock");
+        ensure!(percent > 0.0 && percent <= 100.0, "`percent` must be above 0 and at most 100");
+        ensure!(self.rate != Some(0), "`rate` must be at least 1 kB/s");
+        ensure!(self.by.is_none_or(|by| by.is_finite() && by.abs() <= 1e9), "`by` must be a duration of at most 1000000000 s, forward or backward");
         if let Some(port) = &self.port {
-            ensure!(self.port().is_some(), "there is no port {port:?}; `port` is \"http\", \"raft\" or \"members\"");
+            ensure!(self.port().is_some(), "there is no port {port:?}; `port` must be \"http\", \"raft\" or \"members\"");
         }
         if let Some(kind) = &self.kind {
             let kind: Kind = kind.parse()?;
-            ensure!(matches!(kind, Kind::Tandem | Kind::Nacos(_)), "no {kind} can take a seat; tandem and nacos can");
+            ensure!(matches!(kind, Kind::Tandem | Kind::Nacos(_)), "{kind} cannot replace a member; `kind` must be tandem or nacos");
         }
         for action in &self.of {
             let random = [A::Kill, A::Stop, A::Pause, A::Partition, A::BlackHole, A::TransferLeader, A::Delay, A::Loss];
-            ensure!(random.contains(action), "{action} is not done at random");
+            ensure!(random.contains(action), "{action} is not allowed in `of`");
         }
         Ok(())
     }
@@ -273,14 +273,14 @@ impl Step {
         ];
         for (name, given, taken, needed) in fields {
             if given && !taken {
-                bail!("{action} takes no `{name}`");
+                bail!("{action} does not accept `{name}`");
             }
             if needed && !given {
                 bail!("{action} needs `{name}`");
             }
         }
         if self.one_by_one && (action.keeps_nodes_down() || action == A::RemoveMember) {
-            ensure!(self.lasts.is_some(), "one after the other, each needs an end: `for`");
+            ensure!(self.lasts.is_some(), "`one-by-one` needs `for`, so that each fault ends before the next begins");
         }
         Ok(())
     }

@@ -123,11 +123,11 @@ impl Application {
         self.program.close_input();
         let now = Instant::now();
         let gaps: Vec<Gap> =
-            serde_json::from_value(self.program.next().await?.saw).context("a client does not list its gaps")?;
+            serde_json::from_value(self.program.next().await?.saw).context("a client did not print the periods in which its instance was missing")?;
         if let Some(Gap { ago_ms, lacks }) = gaps.iter().find(|it| !all.excuse(it, self.speaks_grpc, now)) {
             let how = if *lacks { "is missing" } else { "is unhealthy" };
             bail!(
-                "the official client {} was told that its instance {how}, {} s before",
+                "the official client {} was notified that its instance {how}, {} s earlier",
                 self.program.name,
                 ago_ms / 1000
             );

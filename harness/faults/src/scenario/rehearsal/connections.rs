@@ -66,7 +66,8 @@ pub(super) async fn send(ids: &[String], from: &Node, to: &Node) -> Result<()> {
         let (from, to) = (&from.address, &to.address);
         ensure!(
             left == 0 && arrived >= expected,
-            "reloadClient at {from} has left {left} connections there, and {to} has {arrived} instead of {expected}"
+            "after reloadClient on {from}, {left} connections remain there, and {to} has {arrived} instead of \
+             {expected}"
         );
         Ok(())
     })

@@ -153,13 +153,13 @@ impl Estate {
             let name = format!("{}-{name}-{node}", self.tag);
             let instance = Instance::kept(&name, VISITOR.0.to_owned(), VISITOR.1.parse()?, KEEP);
             client.register(&instance).await?;
-            self.all_list(&name, VISITOR.1).await.with_context(|| format!("a registration at node {node}"))?;
+            self.all_list(&name, VISITOR.1).await.with_context(|| format!("a registration on node {node}"))?;
             client.deregister(&instance).await?;
-            self.all_list(&name, "").await.with_context(|| format!("a deregistration at node {node}"))?;
+            self.all_list(&name, "").await.with_context(|| format!("a deregistration on node {node}"))?;
             // Official nodes search the tables every 30 s, which can stand in for one notice only.
             for content in ["first", "second"] {
                 client.send(&client.api().publish(&name, content)?).await?;
-                self.all_serve(&name, content).await.with_context(|| format!("a publish at node {node}"))?;
+                self.all_serve(&name, content).await.with_context(|| format!("a publish on node {node}"))?;
             }
             anyhow::Ok(client.send(&client.api().remove(&name)?).await?)
         };

@@ -171,7 +171,7 @@ impl Rehearsal {
                 .send(Inspection { nodes: cluster.nodes.clone(), new: node, verdict })
                 .await
                 .ok()
-                .context("nobody inspects")?;
+                .context("the task that checks the cluster has ended")?;
             given.await??;
         }
         self.estate.spreads(&format!("after-{}", self.replacement.load(Ordering::Relaxed))).await?;

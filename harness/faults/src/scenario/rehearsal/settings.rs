@@ -53,8 +53,8 @@ impl Settings {
         let platform = PLATFORMS.iter().filter_map(|key| values.get(*key)).find(|it| !it.is_empty());
         ensure!(
             platform.is_some_and(|it| it.eq_ignore_ascii_case("mysql")),
-            "{} is not mysql. Set the variables that the nodes have. Without MySQL, nodes cannot be replaced: move with \
-             `tandem-server migrate`",
+            "{} is not mysql. If your nodes get it from environment variables, set these variables here too. A \
+             cluster without MySQL cannot be migrated node by node; use `tandem-server migrate` instead",
             PLATFORMS[0]
         );
         let url = URLS.iter().find_map(|key| values.get(*key)).cloned().unwrap_or_default();

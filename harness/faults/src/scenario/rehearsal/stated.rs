@@ -39,7 +39,7 @@ impl Stated {
             Some(folder) => (folder, conf.clone()),
             None => (conf.as_path(), conf.join("application.properties")),
         };
-        ensure!(file.is_file(), "it has no application.properties");
+        ensure!(file.is_file(), "the directory has no application.properties");
         // A node reads below its home, and the folder may have any name.
         let home = tempfile::tempdir()?;
         let (own_conf, main) = (home.path().join("conf"), "application.properties");
