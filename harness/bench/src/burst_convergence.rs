@@ -21,7 +21,7 @@ use indexmap::IndexMap;
 use rand::seq::SliceRandom as _;
 use tandem_client::{Api, Instance, NacosClient};
 use tandem_results::experiments::About;
-use tandem_results::experiments::burst::{ABOUT, NAME, SIZE};
+use tandem_results::experiments::burst::{COUNTER_WAS_EARLY, TIMED_BY_LISTS, ABOUT, NAME, SIZE};
 use tandem_results::stats::Round;
 use tokio::time::Instant;
 
@@ -94,8 +94,12 @@ async fn measure(session: &Session<'_>, burst: Burst, instances: &[Instance]) ->
 
     let (mut latest, mut errors, mut notes) = (Some(sent.last_ack), sent.failed, Vec::new());
     for (client, outcome) in session.clients.iter().zip(seen.await) {
-        if let Some(note) = outcome.note {
-            keep_first(&mut notes, format!("round {}: {}: {note}", session.round + 1, client.address()));
+        if let Some(mut note) = outcome.note {
+            // A note on the method is the same for all rounds and nodes, so that a report shows it once.
+            if outcome.complete.is_none() {
+                note = format!("round {}: {}: {note}", session.round + 1, client.address());
+            }
+            keep_first(&mut notes, note);
         }
         latest = latest.zip(outcome.complete).map(|(a, b)| a.max(b));
     }
@@ -151,15 +155,14 @@ async fn converge(
     if let (Some(at), true) = (by_count, late.is_empty()) {
         return Convergence { complete: Some(at), note: None };
     }
-    let incomplete_at_first = late.len();
     while !late.is_empty() && since.elapsed() < CONVERGENCE_LIMIT && !session.stop.is_cancelled() {
         tokio::time::sleep(Duration::from_millis(1)).await;
         late = incomplete(client, population, &mut seen).await;
     }
     let note = match by_count {
         _ if !late.is_empty() => format!("{} of {} services stayed incomplete", late.len(), population.len()),
-        Some(_) => format!("counted everything while {incomplete_at_first} services were incomplete; time by lists"),
-        None => "time by lists, so it includes reading them".to_owned(),
+        Some(_) => COUNTER_WAS_EARLY.to_owned(),
+        None => TIMED_BY_LISTS.to_owned(),
     };
     let complete = late.is_empty().then(|| seen.values().max().copied()).flatten();
     Convergence { complete, note: Some(note) }

@@ -9,7 +9,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{CertificateError, ClientConfig, Error, RootCertStore};
+use tokio_rustls::rustls::{CertificateError, ClientConfig, Error, InvalidMessage, RootCertStore};
 
 use crate::ClientError;
 
@@ -54,6 +54,10 @@ impl Tls {
             let address = address.to_owned();
             match error.get_ref().and_then(|it| it.downcast_ref()) {
                 Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => ClientError::Untrusted { address },
+                Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
+                    let reason = "this port does not use TLS; try http:// instead of https://".to_owned();
+                    ClientError::Connect { address, reason }
+                }
                 _ => ClientError::Connect { address, reason: format!("TLS: {error}") },
             }
         })

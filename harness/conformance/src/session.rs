@@ -87,7 +87,6 @@ impl Session {
             self.sequences.iter().map(|name| Ok((*name, CaseSet::load_as(&self.compat, name, &self.version)?)));
         let sequences = sequences.collect::<Result<Vec<_>>>()?;
         let recordings = Recordings::load(&self.compat.join("recordings").join(&self.version))?;
-        let progress = self.launch.progress.clone();
         let judged = runner::Options {
             version: self.version.clone(),
             differences: Differences::load(&self.compat)?,
@@ -96,9 +95,6 @@ impl Session {
             withheld,
             shown: self.only.clone(),
             level: self.level,
-            progress: Some(std::sync::Arc::new(move |target: &str, done, all| {
-                progress.status(&format!("{target}: {done} of {all} cases"));
-            })),
             ..runner::Options::default()
         };
         let mut all = Gathered::default();
@@ -189,7 +185,12 @@ impl Session {
                 all.informative.insert(cluster.target.clone());
             }
         }
+        // Each sequence is counted separately, so the line says which sequence its count belongs to.
+        let (progress, sequence) = (self.launch.progress.clone(), name.to_owned());
         let mut judged = runner::Options {
+            progress: Some(std::sync::Arc::new(move |target: &str, done, all| {
+                progress.status(&format!("{target}, case set \"{sequence}\": {done} of {all} cases"));
+            })),
             informative: all.informative.clone(),
             properties: options.properties.clone(),
             ..judged.clone()

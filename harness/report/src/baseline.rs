@@ -60,7 +60,7 @@ impl Move {
             Move::NewlyFailing => ("Newly failing", "newly failing"),
             Move::FurtherOff => ("Differing in more ways than before", "differing in more ways"),
             Move::NoLongerJudged => ("No longer tested", "no longer tested"),
-            Move::Vanished => ("Vanished", "vanished"),
+            Move::Vanished => ("Missing cases", "missing"),
             Move::NowKept => ("New intentional differences", "with a new intentional difference"),
             Move::NewlyPassing => ("Newly passing", "newly passing"),
             Move::Appeared => ("New cases", "new"),

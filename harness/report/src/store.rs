@@ -44,6 +44,7 @@ pub fn load(dir: &Path) -> anyhow::Result<Results> {
     results.faults.iter_mut().for_each(Fault::withdraw_early_failure);
     results.mark_inconclusive();
     results.update_released_cases();
+    results.update_released_texts();
     results.mask_secrets()?;
     Ok(results)
 }

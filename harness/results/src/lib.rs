@@ -32,6 +32,7 @@ pub mod products;
 pub mod ratios;
 pub mod refusal;
 mod released_cases;
+mod released_texts;
 mod rename;
 pub mod resolution;
 pub mod rows;

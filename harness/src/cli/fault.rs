@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use tandem_bench::profile::Profile;
 use tandem_client::Protocol;
@@ -123,6 +123,12 @@ pub(super) async fn run(mut args: FaultArgs) -> Result<ExitCode> {
     if scenarios.is_empty() {
         bail!("no scenario was specified; specify a scenario name, a scenario file or --all (--list shows the built-in \
              scenarios)");
+    }
+    for scenario in &scenarios {
+        for target in &targets {
+            let checked = scenario.check_node_numbers(target.node_count());
+            checked.with_context(|| format!("the scenario {} cannot run on {}", scenario.name, target.shown()))?;
+        }
     }
     args.run.look_at(&targets).await?;
     if args.loopback || args.run.kubernetes.options().is_some() {

@@ -43,16 +43,20 @@ macro_rules! say {
 
 const EXAMPLES: &str = "\
 Examples:
-  tandem compare                            Tandem beside Nacos 2.3.2, with a report
-  tandem verify HOST:8848 --user me         do the nodes of my cluster serve the same?
-  tandem bench latency prod=URL,URL --push  one measurement; the report calls it prod
-  tandem conform http://127.0.0.1:8848      API compatibility of a running server
-  tandem fault kill-and-restart 3xtandem    a fault under load
+  tandem compare                            Compare Tandem with Nacos 2.3.2
+  tandem verify HOST:8848 --user me         Check that my nodes serve the same data
+  tandem bench latency prod=URL,URL --push  Measure a running cluster, labelled prod
+  tandem conform http://127.0.0.1:8848      Test the API of a running server
+  tandem fault kill-and-restart 3xtandem    Kill a node under load
 
-Targets: [Nx]tandem[@COMMIT], [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE, joined by + into
-one cluster; or a running cluster, http[s]://HOST:PORT[/CONTEXT][?grpc=PORT],... nacos alone is 2.3.2.
+A target is a cluster that the harness starts, or the URLs of a running cluster:
+  [Nx]tandem[@COMMIT], [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE
+  http[s]://HOST:PORT[/CONTEXT][?grpc=PORT],...
+N is the number of nodes, and + builds a mixed cluster, as in 2xnacos+tandem. The default
+Nacos version is 2.3.2. Add /tuned to turn off the delays of Nacos, /logins to enable
+authentication, /database to use MariaDB, or /grpc, /v1, /v2 or /v3 to choose a protocol.
 
-Exit codes: 0 pass, 1 fail, 2 unknown or could not run.";
+Exit codes: 0 pass, 1 fail, 2 no verdict or could not run.";
 
 /// Run the same load, faults and API requests against Tandem and Nacos, and report how they differ.
 #[derive(Debug, Parser)]

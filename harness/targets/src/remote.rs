@@ -9,6 +9,8 @@ use http::Uri;
 use serde_json::Value;
 use tandem_client::text::excerpt;
 use tandem_client::{Access, Call, ClientError, Connection, NacosClient};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::access::AccessOptions;
@@ -25,6 +27,12 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 const STATES: [&str; 2] = ["/v1/console/server/state", "/v3/admin/core/state"];
 
 const CONSOLE_STATE: &str = "/v3/console/server/state";
+
+/// What an HTTP/2 client sends first: the connection preface and an empty SETTINGS frame (RFC 9113, section 3.4).
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+
+/// The type of the frame with which an HTTP/2 server begins.
+const HTTP2_SETTINGS: u8 = 4;
 
 /// Connects to a running cluster, logs in, and waits until it is usable.
 pub(super) async fn join(spec: &TargetSpec, urls: &[String], options: &LaunchOptions) -> Result<Cluster> {
@@ -63,6 +71,15 @@ pub(crate) async fn greet(node: &mut Node) -> Result<Value> {
     if !has_timed_out && !state.as_ref().is_ok_and(Value::is_object) && is_console(node).await {
         bail!("{} is the console port of Nacos 3; specify the main port, usually 8848", node.address);
     }
+    if let Some((parent, page)) = node.context_path.rsplit_once('/')
+        && page.ends_with(".html")
+    {
+        bail!(
+            "the context path {} is wrong, because {page} is a page of the console; use {}{parent}",
+            node.context_path,
+            node.base_url().trim_end_matches(&node.context_path)
+        );
+    }
     let state = state?;
     state["version"].as_str().into_iter().for_each(|version| node.version = excerpt(version));
     Ok(state)
@@ -76,6 +93,11 @@ async fn state(node: &Node) -> Result<Value> {
             match client.send_within(&Call::get(&node.context_path, path, &[])?.with_any_status(), CALL_LIMIT).await {
                 Ok(reply) => reply.json().unwrap_or_default(),
                 Err(error @ (ClientError::Denied { .. } | ClientError::Timeout { .. })) => return Err(error.into()),
+                Err(ClientError::Broken { .. }) if speaks_http2(&node.address).await => bail!(
+                    "{} accepts only HTTP/2, so this may be the gRPC port; specify the HTTP port, which is usually 1000 \
+                     lower (8848 instead of 9848)",
+                    node.address
+                ),
                 Err(_) => break,
             };
         if let Some(state) = [&state, &state["data"]].into_iter().find(|it| it["version"].is_string()) {
@@ -83,6 +105,20 @@ async fn state(node: &Node) -> Result<Value> {
         }
     }
     Ok(Value::Null)
+}
+
+/// Whether the server at `address` responds to the preface of HTTP/2 without TLS, as a gRPC server does.
+async fn speaks_http2(address: &str) -> bool {
+    let first_frame_type = async {
+        let mut stream = TcpStream::connect(address).await?;
+        stream.write_all(HTTP2_PREFACE).await?;
+        // A frame begins with three bytes of length and one byte of type.
+        let mut frame_start = [0; 4];
+        stream.read_exact(&mut frame_start).await?;
+        let [.., frame_type] = frame_start;
+        std::io::Result::Ok(frame_type)
+    };
+    matches!(timeout(CONNECT_LIMIT, first_frame_type).await, Ok(Ok(HTTP2_SETTINGS)))
 }
 
 /// Whether the address is that of the console of Nacos 3, which has no API for clients.

@@ -15,6 +15,7 @@ mod flags;
 mod fleet;
 mod generated;
 mod give_back;
+mod mistakes;
 mod official_clients;
 mod rehearse;
 mod released;

@@ -145,7 +145,7 @@ impl Roll<'_> {
         let identities = || readers.iter().filter_map(|reader| reader.identity.as_ref());
         let listed: BTreeSet<u64> = identities().flat_map(|identity| identity.member_numbers.iter().copied()).collect();
         for number in listed.into_iter().filter(|number| identities().all(|it| it.name != Name::Number(*number))) {
-            let reason = "r-nacos does not report the addresses of its members. Name every node".to_owned();
+            let reason = "r-nacos does not report the addresses of its members. Specify every node".to_owned();
             self.found.unread.insert(format!("the member with the id {number}"), (1, reason));
         }
     }
@@ -163,7 +163,7 @@ impl Roll<'_> {
             }
             Some(_) if !reader.is_standalone => {}
             Some(None) => {
-                let reason = "a standalone r-nacos node does not report its address, so a load balancer would go unnoticed. Name \
+                let reason = "a standalone r-nacos node does not report its address, so a load balancer would go unnoticed. Specify \
                      every node and add --no-balancer";
                 self.found.not_examined(address, reason.to_owned());
             }
@@ -190,7 +190,7 @@ pub(super) async fn confirm(readers: &[Reader], found: &mut Verification) {
             _ => false,
         };
         if has_changed {
-            let reason = "it is a load balancer, and has changed the node during the comparison. Name every node by its own address";
+            let reason = "it is a load balancer, and switched to another node during the comparison. Specify every node by its own address";
             found.not_examined(&reader.node.address, reason.to_owned());
         }
     }

@@ -68,5 +68,5 @@ pub(super) fn repeat(results: &Results) -> Section {
              are real processes.",
         ),
     ];
-    Section::new("repeat", "Repeat", blocks)
+    Section::new("repeat", "How to reproduce", blocks)
 }

@@ -218,6 +218,26 @@ fn check_row(check: &FaultCheck) -> Vec<Cell> {
     ]
 }
 
+/// The label of a figure whose name in `results.json` does not explain itself.
+fn figure_label(name: &str) -> &str {
+    match name {
+        "a probe's change → another node" => "sync latency of the probe",
+        "a service shown empty" => "time for which a service was listed as empty",
+        "back from a starting official node" => "time until a starting Nacos node brought a removed instance back",
+        "between two looks" => "interval between two polls",
+        "gone again" => "time for which a listed instance disappeared",
+        "heal → end, without agreement" => "time without convergence, from the end of the fault to the end of the run",
+        "how stale" => "age of stale reads",
+        "looks with a gap that an official node caused" => "polls in which a Nacos node caused a missing instance",
+        "not there yet" => "time until a new instance was listed",
+        "owed instances shown unhealthy" => "live instances listed as unhealthy",
+        "pushes older than one before" => "pushes that were older than a previous push",
+        "shown after deregistration" => "time for which an instance was listed after its deregistration",
+        "shown after its client" => "time for which an instance was listed after its client stopped",
+        _ => name,
+    }
+}
+
 fn figure_row(figure: &FaultFigure) -> Vec<Cell> {
     let value = |value: f64| match figure.unit.as_str() {
         "1" => format::count(value.max(0.0) as u64),
@@ -228,7 +248,7 @@ fn figure_row(figure: &FaultFigure) -> Vec<Cell> {
     let p99 = if has_enough_samples("p99", figure.samples) { value(figure.p99) } else { format::NONE.to_owned() };
     let phase = figure.phase.as_deref().unwrap_or(format::NONE).to_owned();
     let texts = [
-        format!("{}{node}", figure.what),
+        format!("{}{node}", figure_label(&figure.what)),
         phase,
         format::count(figure.samples),
         value(figure.p50),

@@ -76,7 +76,7 @@ fn operations(agreement: &Agreement) -> String {
 }
 
 pub(crate) fn clients(results: &Results) -> Section {
-    let mut table = Table::new(&["Client", "Target", "Told"], &["Passed"]);
+    let mut table = Table::new(&["Client", "Target", "Notified"], &["Passed"]);
     let mut failures = Vec::new();
     for run in &results.clients {
         let target = [&run.target].into_iter().chain(&run.direction).cloned().collect::<Vec<_>>().join(", ");
@@ -137,7 +137,7 @@ pub(crate) fn random_table(runs: &[Random]) -> Table {
 /// The targets of an attack stand below each other.
 pub(crate) fn attacks(results: &Results) -> Section {
     let mut table =
-        Table::new(&["Attack", "Target", "Verdict"], &["p99", "Longest", "Errors", "Lost", "Disturbed", "Memory"]);
+        Table::new(&["Attack", "Target", "Verdict"], &["p99", "Longest", "Errors", "Lost", "Disturbed for", "Memory"]);
     let names: IndexSet<&str> = results.hostile.iter().map(|attack| attack.attack.as_str()).collect();
     for name in names {
         table.rows.extend(results.hostile.iter().filter(|attack| attack.attack == name).map(attack_row));
@@ -149,7 +149,7 @@ pub(crate) fn attacks(results: &Results) -> Section {
 }
 
 fn attack_row(attack: &Hostile) -> Vec<Cell> {
-    let unjudged = || Cell::new(if attack.survived { "shown" } else { "died" });
+    let unjudged = || Cell::new(if attack.survived { "survived" } else { "died" });
     let time = |ms: f64| Cell::new(format::value(ms, "ms"));
     vec![
         Cell::new(&attack.attack),

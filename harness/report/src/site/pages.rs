@@ -132,7 +132,7 @@ fn features_of(board: &Board<'_>) -> [Block; 2] {
 }
 
 fn run_table<'a>(runs: impl IntoIterator<Item = &'a Results>) -> Vec<Block> {
-    let mut table = Table::new(&["Run", "Of", "Targets", "Commit"], &[]);
+    let mut table = Table::new(&["Run", "Kind", "Targets", "Commit"], &[]);
     for results in runs {
         let run = &results.run;
         table.rows.push(vec![

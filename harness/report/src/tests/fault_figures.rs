@@ -41,7 +41,7 @@ fn verdict<'a>(matrix: &Matrix<'a>, scenario: &'a str, target: &'a str) -> Strin
     let is_timed = |outcome| matches!(outcome, Outcome::Pass | Outcome::Error);
     let timed = matrix.newest(scenario, target).filter(|played| is_timed(played.fault.outcome));
     match timed.and_then(|played| AGREED.1(played.fault)) {
-        Some(time) => format!("{verdict} ({})", time.replace("< 1 poll", "at once")),
+        Some(time) => format!("{verdict} ({})", time.replace("< 1 poll", "immediately")),
         None => verdict,
     }
 }
@@ -51,11 +51,11 @@ pub(super) fn headlines(language: Language) -> String {
     let matrix = Matrix::of(&RUNS);
     let rows = [
         (
-            language.pick("Two nodes are down: publishes pause", "两个节点宕机：配置发布暂停"),
+            language.pick("Two nodes down: time without successful publishes", "两个节点宕机：配置发布中断的时间"),
             figures(&matrix, "majority-down", &[PAUSED]),
         ),
         (
-            language.pick("Rolling restart: a subscriber keeps a dead instance", "滚动重启：订阅者保留已下线的实例"),
+            language.pick("Rolling restart: time for which a subscriber lists a dead instance", "滚动重启：订阅者保留已下线实例的时间"),
             figures(&matrix, "one-by-one-restart", &[KEPT]),
         ),
     ];
@@ -70,7 +70,7 @@ fn the_analysis_has_the_verdicts_and_figures_of_the_published_runs() {
     let times = scenarios().map(|scenario| (scenario, figures(&matrix, scenario, &[PAUSED, KEPT, LACKED])));
     let runs = RUNS.iter().filter(|it| it.run.profile == "fault").map(|it| it.run.id.as_str());
     let runs = format!("\nRuns: {}.\n", Vec::from_iter(runs).join(", "));
-    compare_parts(PAGE, &[table("scenario", verdicts), table("paused / dead / lacking", times) + &runs]);
+    compare_parts(PAGE, &[table("scenario", verdicts), table("publishes paused / dead instance listed / live instance missing", times) + &runs]);
 }
 
 #[test]

@@ -24,24 +24,24 @@ const MARKS: [&str; 2] = ["<!-- figures: written by a test, see CONTRIBUTING.md 
 
 /// The rows of the READMEs: the label of a headline figure, and its translation.
 const README: [(&str, &str); 3] =
-    [("Sync latency", "同步延迟"), ("Push latency", "推送延迟"), ("Memory per node, idle", "单节点内存（空载）")];
+    [("Sync latency", "节点间同步延迟"), ("Push latency", "推送延迟"), ("Memory per node, idle", "单节点内存（空载）")];
 
 /// The other words of that table.
 const TRANSLATIONS: [(&str, &str); 4] =
-    [("median", "中位数"), (", tuned", "，调短定时器后"), ("inconclusive", "无定论"), (" to ", " 至 ")];
+    [("median", "中位数"), (", tuned", "（调优后）"), ("inconclusive", "无定论"), (" to ", " 至 ")];
 
 const DEPLOYMENT: Option<(&str, &str)> = Some((fleet::PHASE, "deployment"));
 
 /// The rows of a fleet. The READMEs have the first three, with their translations.
 const FLEET: [(Headline, &str); 8] = [
     (("Deployment: CPU time", "fleet-cpu", DEPLOYMENT), "滚动发布：CPU 时间"),
-    (("Deployment: pushed", "fleet-bytes", DEPLOYMENT), "滚动发布：推送量"),
+    (("Deployment: bytes pushed", "fleet-bytes", DEPLOYMENT), "滚动发布：推送量"),
     (("Deployment: staleness, p99", "fleet", DEPLOYMENT), "滚动发布：列表滞后时间，p99"),
     (("Deployment: staleness of a quiet service", "fleet-quiet", DEPLOYMENT), ""),
-    (("Start: CPU time", "fleet-cpu", Some((fleet::PHASE, "start"))), ""),
-    (("Rest of 5 s: CPU time", "fleet-cpu", Some((fleet::PHASE, "rest"))), ""),
-    (("Shared configuration: CPU time", "fleet-cpu", Some((fleet::PHASE, "shared configuration"))), ""),
-    (("Loss of a node: CPU time", "fleet-cpu", Some((fleet::PHASE, "loss of a node"))), ""),
+    (("Start-up: CPU time", "fleet-cpu", Some((fleet::PHASE, "start"))), ""),
+    (("Idle for 5 s: CPU time", "fleet-cpu", Some((fleet::PHASE, "rest"))), ""),
+    (("Configuration change: CPU time", "fleet-cpu", Some((fleet::PHASE, "shared configuration"))), ""),
+    (("Node failure: CPU time", "fleet-cpu", Some((fleet::PHASE, "loss of a node"))), ""),
 ];
 
 /// The requests that applications send most.
@@ -99,14 +99,14 @@ fn table(results: &Results, words: &[&str]) -> String {
         let stat = stat_of(headline);
         let ratio = group.standing(results, stat, targets[0], targets[1]).map(|it| it.parts(group));
         let ratio = ratio.map_or(format::NONE.to_owned(), |(factor, range, word)| {
-            format!("{factor}× {} ({range})", word.unwrap_or("as much"))
+            format!("{factor}× {} ({range})", word.unwrap_or("the same"))
         });
         let cells = targets.iter().map(|it| group.cell(it, stat));
         Some([headline.0.to_owned()].into_iter().chain(cells).chain([ratio]).collect())
     };
     let mut rows: Vec<Vec<String>> = HEADLINES.iter().chain(FLEET.iter().map(|it| &it.0)).filter_map(row).collect();
     if rows.iter().any(|it| it.last().unwrap() != format::NONE) {
-        head.push(format!("{} over {}", head[0], head[1]));
+        head.push(format!("{} relative to {}", head[0], head[1]));
     }
     rows.iter_mut().for_each(|it| it.truncate(head.len() + 1));
     format!("{}\nRun: {}.\n", markdown_table("median", &head, rows), results.run.id)
@@ -124,7 +124,7 @@ fn request_table(results: &Results, titles: &[&str]) -> String {
             ratio.map_or(format::NONE.to_owned(), |it| format!("{:.2} ({:.2}–{:.2})", it.value, it.low, it.high));
         [(*title).to_owned()].into_iter().chain(targets.iter().map(|it| group.cell(it, "p50"))).chain([ratio]).collect()
     };
-    let head = Vec::from_iter(targets.iter().cloned().chain([format!("{first} over {last}")]));
+    let head = Vec::from_iter(targets.iter().cloned().chain([format!("{first} relative to {last}")]));
     format!("{}\nRun: {}.\n", markdown_table("median", &head, titles.iter().map(row)), results.run.id)
 }
 
@@ -192,7 +192,7 @@ fn the_table_of_the_readmes_is_from_one_commit_and_one_heap_size() {
     compare_parts(
         "README.md",
         &[
-            format!("{table}\nAll figures are of commit {commit}, with {heap} MiB of heap for each Nacos node.\n"),
+            format!("{table}\nAll figures were measured at commit {commit}. Each Nacos node had {heap} MiB of heap.\n"),
             deployment.clone(),
             fault_figures::headlines(Language::English),
         ],

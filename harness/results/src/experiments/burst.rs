@@ -16,5 +16,12 @@ pub const ABOUT: About = About {
     ..About::TIME
 };
 
+/// The note for a burst in which the instance counter of a node was complete before its lists were.
+pub const COUNTER_WAS_EARLY: &str =
+    "a node counted all instances before it listed them all, so the time was measured by reading its instance lists";
+
+/// The note for a burst in which the instance counter of a node could not be used.
+pub const TIMED_BY_LISTS: &str = "the time was measured by reading the instance lists, so it includes these reads";
+
 /// The beginning of the note with the size of a burst. Reports find the note by it.
 pub const SIZE: &str = "a burst has ";

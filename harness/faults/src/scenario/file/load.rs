@@ -95,19 +95,24 @@ impl Default for LoadSpec {
 }
 
 impl LoadSpec {
+    /// All selectors of nodes in the load.
+    pub(super) fn selectors(&self) -> impl Iterator<Item = &Selector> {
+        self.groups.iter().flat_map(|group| &group.servers).chain(&self.probe).chain(&self.grpc_at)
+    }
+
     pub(super) fn check(&self) -> Result<()> {
-        ensure!((1..=1000).contains(&self.services), "`services` is 1 to 1000");
+        ensure!((1..=1000).contains(&self.services), "`services` must be from 1 to 1000");
         ensure!(self.instances <= 100_000, "`instances` must be at most 100000");
         ensure!(
             self.rate <= 10_000 && (1..=10_000).contains(&self.fill_rate),
             "`rate` must be at most 10000, and `fill-rate` must be from 1 to 10000"
         );
-        ensure!((0.1..=50.0).contains(&self.sweeps), "`sweeps` is 0.1 to 50");
+        ensure!((0.1..=50.0).contains(&self.sweeps), "`sweeps` must be from 0.1 to 50");
         ensure!(self.subscribers <= 1000, "`subscribers` must be at most 1000");
         ensure!(self.registers <= 1000, "`registers` must be at most 1000");
         ensure!(self.publishes <= 1000, "`publishes` must be at most 1000");
-        ensure!((1..=100).contains(&self.processes), "`processes` is 1 to 100");
-        ensure!((1..=10_000).contains(&self.turns), "`turns` is 1 to 10000");
+        ensure!((1..=100).contains(&self.processes), "`processes` must be from 1 to 100");
+        ensure!((1..=10_000).contains(&self.turns), "`turns` must be from 1 to 10000");
         ensure!(self.beat.is_none_or(|it| it >= Seconds::new(1)), "`beat` must be at least 1 s");
         ensure!(self.groups.iter().all(|it| it.share > 0 && !it.servers.is_empty()), "every group needs a `share` above 0 and at least one entry in `servers`");
         ensure!(
@@ -120,7 +125,7 @@ impl LoadSpec {
             !matches!(it, Selector::Leader | Selector::Follower | Selector::Followers | Selector::Others)
         };
         ensure!(
-            self.groups.iter().flat_map(|it| &it.servers).chain(&self.probe).chain(&self.grpc_at).all(fixed),
+            self.selectors().all(fixed),
             "clients are assigned to nodes before the first step, so their nodes cannot be selected by a role that \
              changes, such as leader or follower"
         );

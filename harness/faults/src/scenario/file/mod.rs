@@ -269,6 +269,30 @@ impl Scenario {
         Ok(())
     }
 
+    /// Checks that a target with `node_count` nodes has every node that the scenario selects by its number. A target that is
+    /// smaller than `[needs]` requires passes this check, because the scenario is skipped for it.
+    ///
+    /// # Errors
+    /// When a step or the load selects a node that does not exist.
+    pub fn check_node_numbers(&self, node_count: usize) -> Result<()> {
+        if node_count < self.needs.nodes {
+            return Ok(());
+        }
+        let check = |selector: &Selector| match selector {
+            Selector::Number(number) if *number >= node_count => bail!(
+                "there is no node {number}, because nodes are numbered from 0; use a number up to {}, or a larger target",
+                node_count.saturating_sub(1)
+            ),
+            _ => Ok(()),
+        };
+        self.load.selectors().try_for_each(check).context("[load]")?;
+        for step in &self.steps {
+            let mut selectors = step.nodes.iter().chain(&step.from);
+            selectors.try_for_each(check).with_context(|| format!("the step {}", step.action))?;
+        }
+        Ok(())
+    }
+
     /// The reason why the scenario is meaningless for a target of this shape and size, if any. `has_former` says
     /// whether a node of the target runs a former commit.
     pub(crate) fn unsuitable(&self, shape: Shape, nodes: usize, has_former: bool) -> Option<String> {

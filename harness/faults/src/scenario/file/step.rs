@@ -3,7 +3,8 @@
 use std::fmt;
 
 use anyhow::{Result, bail, ensure};
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 use tandem_targets::spec::Kind;
 
 use super::{Seconds, Selector};
@@ -134,6 +135,7 @@ pub struct Step {
     /// For `delay`: the maximum additional delay.
     pub jitter: Option<Seconds>,
     /// For `loss` and `reorder`: the percentage of affected packets.
+    #[serde(default, deserialize_with = "percent")]
     pub percent: Option<f64>,
     /// For `slow-link`: the bandwidth in kilobytes per second.
     pub rate: Option<u32>,
@@ -151,6 +153,21 @@ pub struct Step {
     pub every: Option<Seconds>,
     /// How often the step is done in a row. A scenario that was read has these steps written out.
     pub times: Option<u32>,
+}
+
+/// Reads a percentage. A text such as `"1%"` is refused with the number to write instead.
+fn percent<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<f64>, D::Error> {
+    match toml::Value::deserialize(deserializer)? {
+        toml::Value::Integer(number) => Ok(Some(number as f64)),
+        toml::Value::Float(number) => Ok(Some(number)),
+        other => {
+            let intended = other.as_str().and_then(|text| text.trim_end_matches('%').trim().parse::<f64>().ok());
+            Err(D::Error::custom(format!(
+                "`percent` must be a number, without quotes or a percent sign; write percent = {}",
+                intended.unwrap_or(1.0)
+            )))
+        }
+    }
 }
 
 /// The ports that members call, with their distance from the HTTP port.

@@ -68,6 +68,38 @@ fn a_slip_is_told_in_one_sentence_with_the_right_word() {
 }
 
 #[test]
+fn a_percentage_in_quotes_is_refused_with_the_number_to_write() {
+    let step = |percent: &str| format!("[[step]]\ndo = \"loss\"\nnodes = [0]\npercent = {percent}\n");
+    for (written, advice) in [("\"1%\"", "write percent = 1"), ("\"2.5 %\"", "write percent = 2.5")] {
+        let message = told(&step(written), HOLD);
+        assert!(message.starts_with("line 6: ") && message.ends_with(advice), "{message}");
+    }
+    for (written, percent) in [("1", 1.0), ("2.5", 2.5)] {
+        let scenario = Scenario::parse("x", &format!("{HEAD}{}{HOLD}", step(written))).unwrap();
+        assert_eq!(scenario.steps[0].percent, Some(percent));
+    }
+}
+
+#[test]
+fn a_node_number_must_exist_in_the_target() {
+    for keys in [
+        "step = [{ do = 'kill', nodes = [3] }]",
+        "step = [{ do = 'partition', nodes = [0], from = [3] }]",
+        "step = [{ do = 'heal' }]\nload = { probe = [0, 3] }",
+    ] {
+        let scenario = Scenario::parse("x", &format!("{HEAD}{keys}\n{HOLD}")).unwrap();
+        let message = format!("{:#}", scenario.check_node_numbers(3).unwrap_err());
+        assert!(message.contains("there is no node 3") && message.contains("up to 2"), "{message}");
+        scenario.check_node_numbers(4).unwrap();
+        // The scenario needs three nodes, so a smaller target is skipped and not refused.
+        scenario.check_node_numbers(1).unwrap();
+    }
+    for scenario in Scenario::all(&folder()).unwrap() {
+        scenario.check_node_numbers(scenario.needs.nodes).unwrap();
+    }
+}
+
+#[test]
 fn a_time_has_a_unit_or_is_in_seconds() {
     let steps = "step = [{ do = 'clock', nodes = [0], by = '-1h', for = '1m30s', after = 0.5 }]\n";
     let hold =
