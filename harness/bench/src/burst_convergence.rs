@@ -99,7 +99,9 @@ async fn measure(session: &Session<'_>, burst: Burst, instances: &[Instance]) ->
             if outcome.complete.is_none() {
                 note = format!("round {}: {}: {note}", session.round + 1, client.address());
             }
-            keep_first(&mut notes, note);
+            if !notes.contains(&note) {
+                keep_first(&mut notes, note);
+            }
         }
         latest = latest.zip(outcome.complete).map(|(a, b)| a.max(b));
     }

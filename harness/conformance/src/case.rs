@@ -517,6 +517,6 @@ mod tests {
             assert!(text.contains("some-area.toml") && text.contains("case X1"), "{text}");
         }
         let twice = text(CASE);
-        assert!(twice.contains("some-area.toml: case X1 is there twice"), "{twice}");
+        assert!(twice.contains("some-area.toml: case X1 is defined twice"), "{twice}");
     }
 }

@@ -211,7 +211,7 @@ mod tests {
     #[test]
     fn a_reference_that_changed_is_told() {
         let said = kept("replace = [[\"old\", \"new\"]]");
-        assert_eq!(said.expected(&answer("x"), str::to_owned), Err("the reference did not answer `old`".to_owned()));
+        assert_eq!(said.expected(&answer("x"), str::to_owned), Err("the reference's response does not contain `old`".to_owned()));
     }
 
     #[test]
@@ -220,7 +220,7 @@ mod tests {
         let found = |texts: &[&str]| said.unlike(&texts.iter().map(|it| (*it).to_owned()).collect::<Vec<_>>());
         assert_eq!(found(&["body `` ≠ `y`", "parameters `x` ≠ ``"]), None);
         assert_eq!(found(&["body `` ≠ `y`", "line"]), Some("line".to_owned()));
-        assert_eq!(found(&["body `` ≠ `y`"]), Some("between members nothing differs as `parameters `x``".to_owned()));
+        assert_eq!(found(&["body `` ≠ `y`"]), Some("the expected difference `parameters `x`` between members did not occur".to_owned()));
         assert!(said.says_something() && !kept("at = \"cluster\"").says_something());
     }
 }

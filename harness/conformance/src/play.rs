@@ -349,7 +349,7 @@ mod tests {
                 .ask(&case, Topology::Standalone, false, |_| true)
                 .await
                 .expect_err("gone")
-                .starts_with("not asked: the server stopped")
+                .starts_with("not sent, because the server stopped")
         );
     }
 }

@@ -137,7 +137,7 @@ async fn silence_is_an_error_and_what_is_kept_must_be_as_said() {
     };
     for (body, outcome, reason) in [
         ("x", Outcome::Kept, "D1: on purpose (body byte"),
-        ("y", Outcome::Fail, "differs otherwise than said: body byte 0: `y` ≠ `x` – said is D1: on purpose"),
+        ("y", Outcome::Fail, "differs, but not in the listed way: body byte 0: `y` ≠ `x` – the list says D1: on purpose"),
     ] {
         let results = run(&said(body), &[&other], Some(&reference), &Recordings::default(), &options).await;
         let kept = of(&results, "other", "A2");
@@ -251,7 +251,7 @@ async fn an_answer_is_judged_by_the_closer_one_of_the_reference_and_its_recordin
         let result = results.iter().find(|it| it.target == "mine" && it.id == "A2").expect("A2");
         assert_eq!((result.outcome, result.is_alike(Level::Meaning)), (Outcome::Fail, is_equivalent), "{result:?}");
         assert_eq!(result.expected.as_ref().map(|it| it.body.as_str()), Some(expected));
-        assert!(result.reason.contains("the reference itself did not answer as recorded"), "{result:?}");
+        assert!(result.reason.contains("the reference itself did not respond as recorded"), "{result:?}");
     }
 }
 

@@ -77,10 +77,10 @@ mod tests {
             (Box::new(|_| 7.0) as Box<dyn Fn(f64) -> f64>, "constant (exponent 0.0, between neighbours 0.0 to 0.0)"),
             (
                 Box::new(|x: f64| 3.0 * x.sqrt()),
-                "grows with the square root (exponent 0.5, between neighbours 0.5 to 0.5)",
+                "grows with the square root (exponent 0.5; 0.5 to 0.5 between adjacent points)",
             ),
             (Box::new(|x| 0.2 * x), "linear (exponent 1.0, between neighbours 1.0 to 1.0)"),
-            (Box::new(|x| x * x), "grows with the square (exponent 2.0, between neighbours 2.0 to 2.0)"),
+            (Box::new(|x| x * x), "grows quadratically (exponent 2.0; 2.0 to 2.0 between adjacent points)"),
             (Box::new(|x| 5.0 / x), "falls (exponent -1.0, between neighbours -1.0 to -1.0)"),
         ] {
             assert_eq!(words(figure), expected);

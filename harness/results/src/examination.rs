@@ -61,7 +61,7 @@ mod tests {
         let mut examination = Examination::default();
         assert_eq!(examination.outcome(0), Outcome::Error);
         examination.exempt(2, "their node was away");
-        assert_eq!(examination.gaps(), ["nothing was examined, and exempt were 2: their node was away"]);
+        assert_eq!(examination.gaps(), ["nothing was examined, because everything was exempt (2: their node was away)"]);
         examination.examine(1);
         assert_eq!((examination.outcome(0), examination.outcome(1)), (Outcome::Pass, Outcome::Fail));
         examination.unknown.push("node 1 did not answer".to_owned());

@@ -1,7 +1,7 @@
 //! Gives the results of earlier releases the present wording, where reports match a stored text or would repeat it.
 
 use crate::experiments::burst;
-use crate::{Results, keep_first};
+use crate::Results;
 
 impl Results {
     /// Updates the texts that an earlier release has stored. Later results stay as they are.
@@ -17,7 +17,9 @@ impl Results {
             if measurement.notes.iter().any(|note| present_burst_note(note).is_some()) {
                 for note in std::mem::take(&mut measurement.notes) {
                     let note = present_burst_note(&note).map_or(note, str::to_owned);
-                    keep_first(&mut measurement.notes, note);
+                    if !measurement.notes.contains(&note) {
+                        measurement.notes.push(note);
+                    }
                 }
             }
         }

@@ -168,6 +168,6 @@ mod tests {
         let late = Observation { generator_lag: Some(Round::of([50.0; 10])), ..observation(&[1.0; 10]) };
         rows.add("t", 0, late);
         assert!(rows.generator_lag_p99_ms().is_some_and(|it| it > GENERATOR_LAG_P99_MS_MAX));
-        assert!(rows.measurements().remove(0).notes.concat().contains("late at its 99th percentile"));
+        assert!(rows.measurements().remove(0).notes.concat().contains("late at p99"));
     }
 }

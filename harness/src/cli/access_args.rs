@@ -180,7 +180,7 @@ mod tests {
         for bytes in ["pä ß".as_bytes(), "\u{feff}pä ß\r\n".as_bytes(), "\npä ß\n\n".as_bytes(), &wide] {
             assert_eq!(password(bytes).as_deref(), Ok("pä ß"));
         }
-        assert_eq!(password(b" \n"), Err("it is empty".to_owned()));
+        assert_eq!(password(b" \n"), Err("the file is empty".to_owned()));
         assert!(password(b"p\xe4").unwrap_err().contains("line 1: it is not UTF-8"));
     }
 }

@@ -273,28 +273,28 @@ mod tests {
     #[test]
     fn agreement_speaks_only_of_nodes_that_answer() {
         let up = Some("UP");
-        assert_eq!(state(&[(up, 6), (up, 6)]).agreement(), "6 instances on every node that answers");
-        assert_eq!(state(&[(up, 6), (up, 5)]).agreement(), "nodes do not agree: 5 to 6 instances");
+        assert_eq!(state(&[(up, 6), (up, 6)]).agreement(), "6 instances on every responding node");
+        assert_eq!(state(&[(up, 6), (up, 5)]).agreement(), "the nodes disagree: they have 5 to 6 instances");
         let silent = state(&[(up, 6), (None, 0)]);
-        assert_eq!(silent.agreement(), "6 instances on every node that answers; one node does not answer");
+        assert_eq!(silent.agreement(), "6 instances on every responding node; one node does not respond");
         assert_eq!(silent.line().split(';').next(), Some("1 of 2 nodes UP"));
-        assert!(silent.screen().contains("127.0.0.1:1  does not answer"));
-        assert_eq!(state(&[(None, 0)]).agreement(), "no node answers");
+        assert!(silent.screen().contains("127.0.0.1:1  does not respond"));
+        assert_eq!(state(&[(None, 0)]).agreement(), "no node responds");
         let mut uncounted = state(&[(up, 0)]);
         uncounted.looks[0].instances = None;
-        assert_eq!(uncounted.agreement(), "the nodes do not count their instances");
+        assert_eq!(uncounted.agreement(), "the nodes do not report instance counts");
     }
 
     #[test]
     fn latency_is_of_the_last_samples_and_tells_what_it_missed() {
         let mut state = state(&[(Some("UP"), 1)]);
-        assert_eq!(state.latency(), "sync latency not sampled yet");
+        assert_eq!(state.latency(), "sync latency has no sample yet");
         for ms in 0..100 {
             state.sampled(Some(Duration::from_millis(ms)));
         }
         state.sampled(None);
         assert_eq!(state.latencies.len(), SAMPLES_KEPT);
-        let words = "a change shows on every node after 85 ms (median of 30, worst 99 ms); 1 did not show in time";
+        let words = "sync latency 85 ms (median of 30 samples, worst 99 ms); 1 samples timed out";
         assert_eq!(state.latency(), words);
     }
 }

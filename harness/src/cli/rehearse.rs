@@ -114,6 +114,7 @@ pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
     let options = args.options(&mut settings)?;
     let Settings { left_out, first_changes, .. } = settings;
     let scenario = Scenario::read(&compat::folder(None)?.join(SCENARIO), &args.settings)?.strictly();
+    scenario.check_node_numbers(target.node_count())?;
     check_versions(&target, &options).await?;
     network::check()
         .map_err(|why| anyhow!("the rehearsal needs an isolated network, so that its nodes cannot reach your hosts: {why}"))?;

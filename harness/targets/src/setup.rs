@@ -161,7 +161,7 @@ mod tests {
     #[test]
     fn a_wrong_choice_is_named() {
         for (choices, says) in [
-            ("", "is not CHOICE=VALUE"),
+            ("", "is not of the form OPTION=VALUE"),
             ("jvm-zon=UTC", "did you mean \"jvm-zone\""),
             ("jvm-zone=Asia/Beijing", "not the name of a time zone"),
             ("jvm-zone=asia/shanghai", "not the name of a time zone"),

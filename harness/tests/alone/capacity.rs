@@ -27,7 +27,7 @@ fn a_few_hundred_live_instances_hold() {
     assert!(found("capacity-cost").is_some_and(|it| it.samples > 0 && it.errors == 0), "{said}");
     let it = found("capacity").expect(&said);
     assert_eq!((code, it.p50, it.unit.as_str()), (Some(0), 300.0, "instances"), "{said}");
-    assert!(said.contains("no number of instances failed"), "{said}");
+    assert!(said.contains("every tested number of instances passed"), "{said}");
     // One heartbeat per instance in five seconds.
     assert!((150..=210).contains(&found("capacity-cost").unwrap().samples), "{:?}", found("capacity-cost"));
 }
@@ -36,7 +36,7 @@ fn a_few_hundred_live_instances_hold() {
 fn a_size_beyond_the_limit_of_open_files_is_not_tried() {
     let (code, said, _) = capacity("tandem --instances 2000 --per-connection 2");
     assert!(
-        code == Some(2) && said.contains("1000 connections do not fit into the limit of 1000 open files"),
+        code == Some(2) && said.contains("1000 connections exceed the limit of 1000 open files"),
         "{said}"
     );
 }

@@ -168,9 +168,9 @@ pub(crate) async fn every_kind_of_difference_is_found(kind: &str) {
     let (code, said, results) = verify(&format!("{one},{other} {flags}")).await;
     assert!(code == 1 && !said.contains(SECRET) && !said.contains("eyJhbGci"), "{said:.1500}");
     let mut found = results.unwrap().agreements.remove(0).differences;
-    assert!(found.remove(0).contains("These nodes are no cluster"), "{said:.1500}");
+    assert!(found.remove(0).contains("These nodes do not form a cluster"), "{said:.1500}");
     let mut found =
-        Vec::from_iter(found.iter().map(|it| it.split_once(&format!(" differs at {}", nodes[1].address)).unwrap().0));
+        Vec::from_iter(found.iter().map(|it| it.split_once(&format!(" differs on {}", nodes[1].address)).unwrap().0));
     // Each server has its own salt.
     found.retain(|it| !it.starts_with("password "));
     let mut right = planted.each_ref().map(|it| it.2);
@@ -259,7 +259,7 @@ pub(crate) async fn churn_raises_no_alarm_and_nothing_is_written(cluster: &Clust
                 futures::future::join_all(four.iter().map(async |run| verify(&line(*run)).await)).await
             {
                 // Official nodes may lag behind the item that always changes at every read. It then has no verdict.
-                let is_busy = |line: &str| line.contains("/hot differs at every read") && !line.contains(" more)");
+                let is_busy = |line: &str| line.contains("/hot differs on every read") && !line.contains(" more)");
                 let is_only_busy = code == 2 && said.lines().filter(|it| it.starts_with("Not read")).all(is_busy);
                 assert!((code == 0 || is_only_busy) && said.contains("ephemeral instances"), "{said:.1500}");
             }

@@ -28,7 +28,7 @@ async fn a_split_cluster_fails_the_run() {
     assert!(results.measurements.iter().any(|it| it.experiment == "push-latency"), "the written node pushes: {said}");
     assert_eq!(output.status.code(), Some(1), "{said}");
     assert!(said.contains("FAIL: push-latency at "), "{said}");
-    assert!(said.lines().any(|it| it.starts_with("repeat it: ") && it.contains("--protocol grpc")), "{said}");
+    assert!(said.lines().any(|it| it.starts_with("To reproduce: ") && it.contains("--protocol grpc")), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,7 +38,7 @@ async fn without_java_the_first_line_says_what_to_install() {
     let (output, results) =
         run(&line, &[("PATH", "/none"), ("JAVA_HOME", "/none"), ("TANDEM_REQUIRE_REFERENCE", "0")]).await;
     let said = String::from_utf8(output.stderr).unwrap();
-    assert!(said.starts_with("Real Nacos cannot start here: install a JDK"), "{said}");
+    assert!(said.starts_with("Nacos cannot be started on this machine: install a JDK"), "{said}");
     assert!(results.skipped.iter().any(|it| it.what == "nacos@2.3.2"), "{said}");
 
     let mut pushes = results.measurements.iter().filter(|it| it.experiment == "push-latency");
@@ -101,7 +101,7 @@ async fn a_target_that_does_not_start_fails_the_run_with_its_cause() {
     let without_java = [("PATH", "/none"), ("JAVA_HOME", "/none"), ("TANDEM_REQUIRE_REFERENCE", "0")];
     let benchmark = "bench latency --push --samples 1";
     for (line, variables, cause) in [
-        (format!("{scenario} {url} nacos@2.3.2 --reference maven"), &without_java[..], "has not run at nacos@2.3.2"),
+        (format!("{scenario} {url} nacos@2.3.2 --reference maven"), &without_java[..], "did not run on nacos@2.3.2"),
         (
             format!("{benchmark} {url} tandem --property tandem.compat=7"),
             &[("TANDEM_REQUIRE_REFERENCE", "0")],

@@ -77,9 +77,9 @@ async fn containers_take_faults_and_keep_their_logs() {
     cluster.kill_node(1).await.unwrap();
     assert!(!answers(node.base_url()).await);
     assert_eq!(cluster.rss_bytes()[1], 0);
-    // A node that was killed is waited for, not mistaken for one that ended by itself.
+    // A node that was killed is waited for, not mistaken for one that exited unexpectedly.
     let waited = cluster.wait_ready(Duration::from_millis(300), options.progress.as_ref()).await.unwrap_err();
-    assert!(waited.to_string().contains("was not usable within"), "{waited}");
+    assert!(waited.to_string().contains("was not ready within"), "{waited}");
     cluster.start_node(1).await.unwrap();
     cluster.wait_ready(limit, options.progress.as_ref()).await.unwrap();
 
@@ -188,7 +188,7 @@ async fn a_container_that_ends_by_itself_is_reported_with_what_it_said() {
         ..options()
     };
     let error = format!("{:#}", launch(&spec, &options).await.unwrap_err());
-    assert!(error.contains("ended by itself") && error.contains("nacos.core.auth.enabled"), "{error}");
+    assert!(error.contains("exited unexpectedly") && error.contains("nacos.core.auth.enabled"), "{error}");
     let said = std::fs::read_to_string(kept.path().join("node0/logs/stdout.log")).unwrap();
     assert!(said.contains("nacos.core.auth.enabled"), "{said}");
     wait_for_containers(std::process::id(), 0).await;

@@ -142,7 +142,7 @@ async fn an_image_that_cannot_run_is_explained_once_and_maven_is_tried() {
     for (image, reason) in [
         (Image::CannotBePulled, "no matching manifest"),
         (Image::EndsAtOnce, "exec format error"),
-        (Image::NeverListens, "was not usable within"),
+        (Image::NeverListens, "was not ready within"),
     ] {
         let run = bench(image, "nacos@2.3.2 nacos@2.3.2/tuned --ready-timeout 1s").await;
         let said = String::from_utf8_lossy(&run.output.stderr);
@@ -158,7 +158,7 @@ async fn an_image_that_the_user_demands_has_no_fallback() {
     for arguments in ["nacos@2.3.2 --reference docker", "docker:nacos/nacos-server:v2.3.2"] {
         let run = bench(Image::EndsAtOnce, arguments).await;
         let said = String::from_utf8_lossy(&run.output.stderr);
-        assert!(said.contains("ended by itself") && !said.contains("Maven"), "{said}");
+        assert!(said.contains("exited unexpectedly") && !said.contains("Maven"), "{said}");
     }
 }
 

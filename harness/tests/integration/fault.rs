@@ -60,7 +60,7 @@ fn a_scenario_is_run_recorded_and_judged() {
         .unwrap();
     let said = format!("{}\n{}", String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
     assert!(run.status.success(), "{said}");
-    assert!(said.contains("pass: short at 3xtandem"), "{said}");
+    assert!(said.contains("pass: short on 3xtandem"), "{said}");
     let history = std::fs::read_to_string(out.join("history/short-3xtandem.jsonl")).unwrap();
     for event in ["run", "phase", "fault", "healed", "proof", "op", "look", "push"] {
         assert!(history.contains(&format!(r#"{{"event":"{event}""#)), "no {event} in the history");
@@ -77,7 +77,7 @@ fn a_slip_in_a_file_is_told_before_anything_is_started() {
     let run = Command::new(env!("CARGO_BIN_EXE_tandem")).arg("fault").arg(&file).output().unwrap();
     assert_eq!(run.status.code(), Some(2));
     let said = String::from_utf8_lossy(&run.stderr).into_owned();
-    assert!(said.contains("slip.toml is no scenario") && said.contains("did you mean \"kill\"?"), "{said}");
+    assert!(said.contains("slip.toml is not a valid scenario") && said.contains("did you mean \"kill\"?"), "{said}");
     assert_eq!(said.trim().lines().count(), 1, "{said}");
 }
 
@@ -126,7 +126,7 @@ fn acknowledged_writes_survive_kills_at_any_moment() {
         .unwrap();
     let said = format!("{}\n{}", String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
     assert!(run.status.success(), "{said}");
-    assert!(said.contains("pass: kills at tandem") && said.contains("pass: kills at 3xtandem"), "{said}");
+    assert!(said.contains("pass: kills on tandem") && said.contains("pass: kills on 3xtandem"), "{said}");
 }
 
 /// One kill of a single node.
@@ -169,7 +169,7 @@ fn a_restart_is_repeated_only_after_the_known_race_of_nacos() {
     let (ended, _) = with_failed_restart("the disk is full");
     let said = String::from_utf8_lossy(&ended.stdout);
     assert!(
-        ended.status.code() == Some(1) && said.contains("ended by itself") && said.contains("the disk is full"),
+        ended.status.code() == Some(1) && said.contains("exited unexpectedly") && said.contains("the disk is full"),
         "{said}"
     );
 }

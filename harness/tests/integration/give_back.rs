@@ -169,7 +169,7 @@ fn a_server_that_ends_by_itself_is_reported_and_leaves_nothing() {
     let mut harness = Harness::start(ENDS_AT_ONCE);
     assert_eq!(harness.wait().code(), Some(2));
     let errors = harness.errors();
-    assert!(errors.contains("ended by itself") && errors.contains("the port is taken"), "{errors}");
+    assert!(errors.contains("exited unexpectedly") && errors.contains("the port is taken"), "{errors}");
     assert!(harness.run_dirs().is_empty());
 }
 
@@ -193,9 +193,9 @@ fn a_target_that_cannot_be_launched_is_one_sentence_and_exit_code_2() {
     let place = tempfile::tempdir().unwrap();
     let no_engine = format!("unix://{}/no.sock", place.path().display());
     for (target, sentence) in [
-        ("docker:nacos/nacos-server:1.4.1", "no Docker engine answers"),
+        ("docker:nacos/nacos-server:1.4.1", "no Docker engine responds"),
         ("nacos@0.1", "cannot be fetched from Maven"),
-        ("eureka", "is no kind of target"),
+        ("eureka", "is not a kind of target"),
     ] {
         let output = Command::new(env!("CARGO_BIN_EXE_tandem"))
             .args(["up", target, "--work-dir"])

@@ -163,7 +163,7 @@ async fn live_instances_log_in_over_tls_with_each_protocol() {
         assert!(matches!(code, Some(0 | 1)), "{said}");
         let results = results_in(&user.0.path().join("out"));
         let is_timed = results.measurements.iter().any(|it| it.experiment == "capacity-cost" && it.samples > 0);
-        assert!(is_timed && !said.contains("did not show all"), "{said}");
+        assert!(is_timed && !said.contains("did not list all"), "{said}");
         let all = said + &all_text(&user.0.path().join("out"));
         assert_eq!(all.lines().find(|it| it.contains("s3cret") || it.contains(TOKEN)), None);
         cluster.shutdown().await.unwrap();
@@ -182,7 +182,7 @@ async fn conform_logs_in_over_tls() {
     let (certificate, compat) = (tls.join("certificate.pem"), Path::new(env!("CARGO_MANIFEST_DIR")).join("compat"));
     let at = format!("https://nacos:nacos@{address} --cacert {} --compat {}", certificate.display(), compat.display());
     let (code, said) = user.run(&format!("conform random https://nacos:nacos@{address}")).await;
-    assert!(code == Some(2) && said.contains("needs a server with plain HTTP"), "{said}");
+    assert!(code == Some(2) && said.contains("supports only servers with plain HTTP"), "{said}");
 
     let cases = "--as 2.3.2 --area v2 --recordings-only --level meaning --out out";
     let (_, said) = user.run(&format!("conform {at} {cases}")).await;
@@ -202,15 +202,15 @@ async fn the_first_403_ends_the_run_and_names_its_cause() {
     let (cluster, user) = (guarded().await, User::new());
     let address = &cluster.nodes[0].address;
     for (line, cause) in [
-        (format!("load http://{address}"), "it requires authentication; name a user with --user"),
+        (format!("load http://{address}"), "it requires authentication; specify a user with --user"),
         (format!("load http://{address} --protocol v1 --kind register"), "it requires authentication"),
         (format!("config http://me:{PASSWORD}@{address}"), r#"lacks a permission in the namespace "tandem-harness""#),
         (format!("latency --push http://me:wrong@{address}"), r#"refuses the login of the user "me""#),
-        (format!("latency --push http://{address} --user me"), "needs a password in the variable NACOS_PASSWORD"),
+        (format!("latency --push http://{address} --user me"), "needs a password; set the variable NACOS_PASSWORD"),
         (format!("capacity http://me:{PASSWORD}@{address}"), r#"InstanceRequest: the user "me" lacks a permission"#),
         (format!("capacity http://{address} --protocol v1"), "/v1/ns/instance: it requires authentication"),
         (format!("load --kind persistent http://{address}"), "it requires authentication"),
-        (format!("load --kind persistent http://{address} --protocol v3"), "takes no other --protocol"),
+        (format!("load --kind persistent http://{address} --protocol v3"), "supports no other --protocol"),
     ] {
         let (code, said) = user.run(&format!("bench {line}")).await;
         assert!(code == Some(2) && said.contains(cause) && !said.contains("s3cret"), "{line}: {said}");
@@ -419,7 +419,7 @@ async fn data_in_any_namespace_or_a_connected_client_is_spared() {
         assert!(code == Some(2) && said.contains("would disturb its users"), "{said}");
     };
     ask(&cluster, "POST /v1/cs/configs?tenant=never-created&group=G&dataId=a&content=b").await;
-    is_spared("holds configurations").await;
+    is_spared("has configurations").await;
     ask(&cluster, "DELETE /v1/cs/configs?tenant=never-created&group=G&dataId=a").await;
     let _client = tandem::client::grpc::GrpcClient::connect(address, true).await.unwrap();
     eventually_ok(PATIENCE, async || {
@@ -429,5 +429,5 @@ async fn data_in_any_namespace_or_a_connected_client_is_spared() {
     .await;
     is_spared("has connected clients").await;
     ask(&cluster, "POST /v1/ns/instance?namespaceId=prod&serviceName=s&ip=127.0.0.9&port=80&ephemeral=false").await;
-    is_spared("holds instances").await;
+    is_spared("has registered instances").await;
 }

@@ -24,18 +24,18 @@ async fn churn_raises_no_alarm_and_nothing_is_written() {
 
     let (all, [closed]) = (urls(&cluster.nodes), ports());
     for (words, code, named) in [
-        (all.clone(), 2, "is forbidden: name a user with --user"),
+        (all.clone(), 2, "is forbidden: specify a user with --user"),
         (format!("{} --user nacos", cluster.nodes[1].address), 0, "3 nodes serve the same"),
         (
             format!("{all},{} --user nacos", urls(&cluster.nodes[..1]).replace("127.0.0.1", "localhost")),
             2,
-            "are one node",
+            "are the same node",
         ),
-        (format!("{} {} --user nacos", cluster.nodes[0].address, cluster.nodes[1].address), 2, "are one node"),
+        (format!("{} {} --user nacos", cluster.nodes[0].address, cluster.nodes[1].address), 2, "are the same node"),
         (format!("{all} --user nacos --namespace absent"), 2, "no node has anything to compare in \"absent\""),
-        (format!("{all},http://127.0.0.1:{closed}/nacos --user nacos"), 2, "nothing answers at"),
-        (format!("{all}?grpc={closed} --user nacos"), 1, "port for gRPC clients differs at"),
-        (format!("{all} --user nobody"), 2, "check name and password"),
+        (format!("{all},http://127.0.0.1:{closed}/nacos --user nacos"), 2, "cannot connect to"),
+        (format!("{all}?grpc={closed} --user nacos"), 1, "port for gRPC clients differs on"),
+        (format!("{all} --user nobody"), 2, "check the user name and the password"),
     ] {
         let (found, said, _) =
             verify(&format!("{words} --lasting 1s --skip configurations,gray-releases,instances")).await;
@@ -91,7 +91,7 @@ async fn an_access_log_gives_the_same_however_it_is_saved_and_only_its_reads_are
         );
         let notes = [
             "Access log: 5 lines, 3 distinct reads, 1 unreadable lines",
-            "Not sent: 1 × DELETE /v1/cs/configs; Tandem serves it",
+            "Not sent: 1 × DELETE /v1/cs/configs; Tandem supports this endpoint",
         ];
         assert_eq!(found.notes[1..], notes);
     }
@@ -144,7 +144,7 @@ async fn what_clients_get_beside_the_content_is_compared() {
             "attribute type of public/G/typed",
             "gray release tag blue of public/G/tagged",
         ];
-        assert_eq!(Vec::from_iter(found.iter().map(|it| it.split_once(" differs at").unwrap().0)), right);
+        assert_eq!(Vec::from_iter(found.iter().map(|it| it.split_once(" differs on").unwrap().0)), right);
         assert!(code == 1 && said.contains(r"\_\_behind\_\_"), "{said:.1500}");
     }
 }

@@ -101,7 +101,7 @@ async fn standalone_nodes_are_no_cluster_and_never_equal_behind_a_balancer() {
         let (code, said, results) = verify(&format!("{target} {QUICK}")).await;
         assert!(code == 1 && said.contains("configuration public/G/app differs"), "{target}: {said:.2000}");
         let found = results.unwrap().agreements.remove(0).differences.join("\n");
-        assert_eq!(found.matches("no cluster").count(), 1, "{found}");
+        assert_eq!(found.matches("do not form a cluster").count(), 1, "{found}");
         assert!(addresses.iter().all(|it| found.contains(&format!("{it}: runs in standalone mode"))), "{found}");
         assert!(["port", "eplication", "Raft", "estart"].iter().all(|advice| !found.contains(advice)), "{found}");
     }
@@ -112,7 +112,7 @@ async fn standalone_nodes_are_no_cluster_and_never_equal_behind_a_balancer() {
     for (words, code, named) in [
         (sticky.address.clone(), 2, "may be a load balancer"),
         (format!("{} --no-balancer", sticky.address), 0, "Equal: the node"),
-        (format!("{alias},{}", addresses[0]), 2, "are one node"),
+        (format!("{alias},{}", addresses[0]), 2, "are the same node"),
         (alias, 0, "Equal: the node"),
         (format!("{} {nothing_differs} --no-balancer", per_connection.address), 2, "is a load balancer"),
     ] {
@@ -159,10 +159,10 @@ async fn nodes_of_r_nacos_are_told_apart_by_their_raft_state() {
     for (target, code, named) in [
         (both(&members), 0, "Equal: 2 nodes"),
         (members[0].address.clone(), 2, "Not read: the member with the id 2"),
-        (both(&standalone), 1, "no cluster"),
+        (both(&standalone), 1, "do not form a cluster"),
         (standalone[0].address.clone(), 2, "add --no-balancer"),
-        (before_members.address.clone(), 2, "responds as different servers"),
-        (before_standalone.address.clone(), 2, "responds as different servers"),
+        (before_members.address.clone(), 2, "different servers respond at"),
+        (before_standalone.address.clone(), 2, "different servers respond at"),
     ] {
         let parts = "configurations,gray-releases,services,instances";
         let (found, said, _) = verify(&format!("{target} {QUICK} --skip {parts}")).await;

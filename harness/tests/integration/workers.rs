@@ -145,6 +145,6 @@ async fn no_request_is_sent_unless_every_worker_is_ready() {
     workers[1] = shell("echo forbidden >&2");
     let calls = [Call::get("/nacos", "/load/0", &[]).unwrap()];
     let error = drive(workers, &witness.cluster(None).await.nodes, 2, SCHEDULE, &calls).await.unwrap_err();
-    assert_eq!(format!("{error:#}"), "worker 1 of 2 did not get ready: it ended without a report: forbidden");
+    assert_eq!(format!("{error:#}"), "worker 1 of 2 did not become ready: it ended without a report: forbidden");
     assert!(witness.seen.lock().is_empty());
 }

@@ -134,5 +134,5 @@ async fn no_start_is_repeated_beside_a_tandem_node() {
     let Some(_processor) = reference().await else { return };
     let options = LaunchOptions { ready_timeout: Duration::from_millis(100), ..options() };
     let error = launch(&"2xnacos@1.4.1+tandem".parse().unwrap(), &options).await.unwrap_err().to_string();
-    assert!(error.starts_with("2xnacos@1.4.1+tandem was not usable within"), "{error}");
+    assert!(error.starts_with("2xnacos@1.4.1+tandem was not ready within"), "{error}");
 }

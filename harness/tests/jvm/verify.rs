@@ -58,8 +58,8 @@ async fn churn_raises_no_alarm_and_a_row_whose_time_went_back_does() {
         cluster.wait_ready(options.ready_timeout, options.progress.as_ref()).await.unwrap();
     }
     let (code, said, _) = verify(&format!("{} --user nacos --skip instances,members", urls(&cluster.nodes))).await;
-    let finding = format!("configuration public/G/app differs at {}\n", cluster.nodes[2].address);
-    assert!(code == 1 && said.contains(&finding) && said.contains("before the node's copy"), "{said:.3000}");
+    let finding = format!("configuration public/G/app differs on {}\n", cluster.nodes[2].address);
+    assert!(code == 1 && said.contains(&finding) && said.contains("older than the node's copy"), "{said:.3000}");
 }
 
 /// alibaba/nacos #11950: a node returns with its data and another address, and has no leader.
@@ -81,7 +81,7 @@ async fn a_node_whose_raft_group_has_a_former_address_is_named() {
     std::fs::rename(from, to).unwrap();
     servers[1].start_node(0).await.unwrap();
     let node = &servers[1].nodes[0];
-    let finding = format!("differs at {}\n", node.address);
+    let finding = format!("differs on {}\n", node.address);
     eventually_ok(Duration::from_secs(180), async || match verify(&format!("{} --lasting 4s", node.address)).await {
         (1, said, _) if said.contains(&finding) && said.contains("knows no leader") && !said.contains("Not read") => {
             Ok(())
@@ -121,6 +121,6 @@ async fn all_that_a_restore_has_left_stale_is_named() {
     let (code, said, results) = verify(&format!("{} --user nacos --lasting 4s", node.address)).await;
     let found = results.unwrap().agreements.remove(0).differences;
     let right = ["edited", "removed", "returned", "reverted"].map(|it| format!("configuration public/G/{it}"));
-    assert_eq!(Vec::from_iter(found.iter().map(|it| it.split_once(" differs at").unwrap().0)), right);
+    assert_eq!(Vec::from_iter(found.iter().map(|it| it.split_once(" differs on").unwrap().0)), right);
     assert!(code == 1 && found.iter().all(|it| it.contains("restored")), "{said:.3000}");
 }

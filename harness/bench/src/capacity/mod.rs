@@ -384,14 +384,14 @@ mod tests {
         let late = Obstacle { says: "it sent heartbeats 90 ms late at p99".to_owned(), is_generator: true };
         let mut search = Search::from(1000);
         search.tried(1000, true);
-        assert!(ending(search, None).starts_with("ended because the time was used up, so the capacity is at least"));
+        assert!(ending(search, None).starts_with("the search reached its time limit, so the capacity is a lower bound"));
         search.tried(1050, false);
         assert_eq!(ending(search, Some(&(1050, slow))), "ended at 1050 instances: heartbeats took 200 ms at p99");
         let says = ending(search, Some(&(1050, late)));
-        assert!(says.contains("by the generator") && says.ends_with("at least this"), "{says}");
+        assert!(says.contains("because of the load generator") && says.ends_with("a lower bound"), "{says}");
         let mut single = Search::only(5);
         single.tried(5, true);
-        assert_eq!(ending(single, None), "no number of instances failed, so the capacity is at least this");
+        assert_eq!(ending(single, None), "every tested number of instances passed, so the capacity is a lower bound");
     }
 
     #[test]
@@ -409,7 +409,7 @@ mod tests {
         let slow = obstacle(&tally(300, 0)).unwrap();
         assert!(slow.says.contains("took 300 ms") && !slow.is_generator, "{slow:?}");
         assert!(obstacle(&tally(300, 200)).unwrap().is_generator);
-        assert!(obstacle(&Tally { failed: 5, ..tally(99, 0) }).unwrap().says.contains("5 requests failed beside 100"));
+        assert!(obstacle(&Tally { failed: 5, ..tally(99, 0) }).unwrap().says.contains("5 requests failed, and 100"));
         let wrong = Tally { unhealthy: 1, first_wrong: Some("service 7".to_owned()), ..tally(1, 0) };
         assert!(obstacle(&wrong).unwrap().says.ends_with("service 7"));
         // Of 200 heartbeats, two may be late.

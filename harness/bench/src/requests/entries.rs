@@ -75,9 +75,9 @@ mod tests {
         let entries = Entries::all(names(0..25)).page(2);
         let check = |page, count| entries.check(json!({"data": {"count": count, "list": page}}).to_string().as_bytes());
         assert_eq!(check(names(5..15), 25), Ok(()));
-        assert_eq!(check(names(5..15), 24).unwrap_err(), "its response does not count 25 entries");
-        assert_eq!(check(names(20..30), 25).unwrap_err(), "its response has 5 of the entries in place of 10");
-        assert_eq!(check(names(0..25), 25).unwrap_err(), "its response has 25 of the entries in place of 10");
+        assert_eq!(check(names(5..15), 24).unwrap_err(), "the response does not report a total of 25 entries");
+        assert_eq!(check(names(20..30), 25).unwrap_err(), "the response has 5 of the expected entries instead of 10");
+        assert_eq!(check(names(0..25), 25).unwrap_err(), "the response has 25 of the expected entries instead of 10");
     }
 
     #[test]

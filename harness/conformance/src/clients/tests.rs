@@ -56,7 +56,7 @@ fn what_real_nacos_showed_is_what_counts() {
     let other = good().replace("2.0", "2.5");
     let found = step(&[visit("tandem", &other), visit("nacos@1.4.1", &good())], "tandem", "list");
     assert_eq!(found.outcome, Outcome::Fail);
-    assert_eq!(found.reason, "on real Nacos [0].weight is 2.0, here 2.5");
+    assert_eq!(found.reason, "on Nacos [0].weight is 2.0, but here it is 2.5");
     assert_eq!(step(&[visit("tandem", &other)], "tandem", "list").outcome, Outcome::Pass, "without a reference");
     // A step that fails on real Nacos too is not held against a target, but never counts as passed.
     let fails = |printed: &str| {
@@ -97,7 +97,7 @@ fn pushes_must_come_and_be_acknowledged() {
     }
     let mut left = visit("tandem", &good());
     left.left = Ok(vec!["1 at 127.0.0.1:8848".to_owned()]);
-    assert_eq!(step(&[left], "tandem", "nothing-left").reason, "instances are left: 1 at 127.0.0.1:8848");
+    assert_eq!(step(&[left], "tandem", "nothing-left").reason, "instances remain: 1 at 127.0.0.1:8848");
 }
 
 #[test]

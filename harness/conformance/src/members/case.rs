@@ -175,7 +175,7 @@ mod tests {
         for tail in ["wire = { count = 0 }\n", "wire = { except_headers = [\"a\"] }\n", "nonsense = 1\n", case] {
             std::fs::write(dir.path().join("an-area.toml"), format!("{head}{case}{tail}")).expect("write");
             let text = format!("{:#}", load(dir.path()).expect_err("must fail"));
-            assert!(text.contains("an-area.toml") || text.contains("W1 is there twice"), "{text}");
+            assert!(text.contains("an-area.toml") || text.contains("W1 is defined twice"), "{text}");
         }
     }
 }

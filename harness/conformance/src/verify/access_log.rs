@@ -203,10 +203,10 @@ mod tests {
                 [
                     "Access log: 9 lines, 2 distinct reads, 1 unreadable lines",
                     "Not sent: 1 requests to other paths",
-                    "Not sent: 1 × DELETE /v1/unknown; Tandem does NOT serve it",
-                    "Not sent: 1 × GET /v1/cs/configs; Tandem serves it",
-                    "Not sent: 1 × GET /v2/core/loader/reloadCurrent; Tandem serves it",
-                    "Not sent: 1 × POST /v1/auth/login; Tandem serves it",
+                    "Not sent: 1 × DELETE /v1/unknown; Tandem does NOT support this endpoint",
+                    "Not sent: 1 × GET /v1/cs/configs; Tandem supports this endpoint",
+                    "Not sent: 1 × GET /v2/core/loader/reloadCurrent; Tandem supports this endpoint",
+                    "Not sent: 1 × POST /v1/auth/login; Tandem supports this endpoint",
                 ]
             );
         }

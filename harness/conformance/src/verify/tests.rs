@@ -42,7 +42,7 @@ fn key(name: &str) -> Key {
 async fn pages_that_overlap_are_no_whole_list() {
     let (reader, _server) = reader(|_| json!({"totalCount": 2, "pageItems": [{"dataId": "a", "group": "G"}]})).await;
     let error = reader.config_keys("dev").await.unwrap_err().to_string();
-    assert!(error.ends_with("counts 2 entries, and lists 1 distinct ones"), "{error}");
+    assert!(error.ends_with("reports 2 entries, but lists 1 distinct entries"), "{error}");
 }
 
 #[tokio::test]

@@ -94,7 +94,7 @@ fn requests_that_a_server_did_not_get_are_under_what_was_not_tested() {
     results.conformance.as_mut().unwrap().retain(|case| case.target == "rnacos");
     let page = markdown(&results);
     let gaps = page.split("What was not tested").nth(1).unwrap().split("###").next().unwrap();
-    assert!(gaps.contains("not sent or not judged: 554 (") && gaps.contains("Authentication 192"), "{gaps}");
+    assert!(gaps.contains("not sent or not compared: 554 (") && gaps.contains("Authentication 192"), "{gaps}");
 }
 
 #[test]

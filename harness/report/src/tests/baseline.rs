@@ -19,7 +19,7 @@ fn a_run_does_not_regress_against_itself() {
     let comparison = unmoved();
     assert!(!comparison.regressed());
     assert_eq!(comparison.ratios_compared, 9);
-    assert!(comparison.verdict().starts_with("No regression") && comparison.verdict().contains("nothing moved"));
+    assert!(comparison.verdict().starts_with("No regression") && comparison.verdict().contains("nothing changed"));
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn no_failure_and_no_warning_is_cut() {
     // Stolen time, cold JVMs under load and in the latencies, and the summary that the changed cases contradict.
     assert_eq!((count("Not measured: part "), count("Warning: ")), (100, 4), "{lines:#?}");
     assert!(lines.contains(&format!("Failed: sync-latency at t: {reason}")), "{lines:#?}");
-    assert!(lines.iter().any(|it| it.starts_with("Failed: ") && it.contains("API cases at ")), "{lines:#?}");
+    assert!(lines.iter().any(|it| it.starts_with("Failed: ") && it.contains("API cases on ")), "{lines:#?}");
     assert!(
         !lines.concat().contains('…') && lines.last().unwrap().starts_with("Report: out/report.html"),
         "{lines:#?}"

@@ -39,7 +39,7 @@ fn a_slower_candidate_gets_worse() {
     }
     results.faults.iter_mut().filter(|fault| fault.target == "3xtandem").for_each(|fault| fault.lost_acked = 2);
     let worse = answer(&results, "What gets worse");
-    assert!(worse.contains("Push latency") && worse.contains("acknowledged writes lost, 2 in place of 0"), "{worse}");
+    assert!(worse.contains("Push latency") && worse.contains("lost acknowledged writes: from 0 to 2"), "{worse}");
     assert!(!answer(&results, "What gets better").contains("Push latency"));
 }
 
@@ -48,7 +48,7 @@ fn what_was_not_measured_is_not_said_to_be_fine() {
     let results = Results { conformance: None, ..overview() };
     assert!(answer(&results, "What stops working").contains("Unknown"));
     let results = released("fcccfc17-20270105-090048-conform");
-    assert!(answer(&results, "What gets worse").contains("measured no speed"));
+    assert!(answer(&results, "What gets worse").contains("did not measure performance"));
     assert!(answer(&results, "What was not tested").contains("Faults."));
 }
 
@@ -86,7 +86,7 @@ fn warnings_are_told_in_both_languages() {
 fn each_figure_of_a_fault_is_judged_by_itself() {
     let results = overview();
     let better = answer(&results, "What gets better");
-    assert!(better.contains("convergence after the fault, 0 ms in place of 5.13 s"), "{better}");
+    assert!(better.contains("convergence after the fault: from 5.13 s to 0 ms"), "{better}");
     assert!(!better.contains("requests that fail"), "none failed on either side: {better}");
 }
 
@@ -104,7 +104,7 @@ fn the_first_page_names_storage_build_and_unmeasured_drawbacks() {
     assert!(answer(&results, "What was not tested").contains("Clusters on MySQL"));
     assert!(markdown(&results).contains("db.pool.config.connectionTimeout=30000"));
 
-    let publishes_stop = "publishes stop while most nodes are down";
+    let publishes_stop = "cannot be published while a majority of the nodes is down";
     assert!(answer(&results, "Known drawbacks").contains(publishes_stop));
     results.faults.iter_mut().for_each(|fault| fault.scenario = "majority-down".into());
     results.targets.iter_mut().flat_map(|target| &mut target.nodes).for_each(|node| node.storage = "MariaDB".into());

@@ -100,7 +100,7 @@ fn clients() -> Vec<ClientRun> {
     let java = vec![
         step("register", Outcome::Pass, None, ""),
         step("appear", Outcome::Pass, Some("push"), ""),
-        step("services", Outcome::Fail, None, "on real Nacos .count is 1, here 0"),
+        step("services", Outcome::Fail, None, "on Nacos .count is 1, but here it is 0"),
     ];
     let go = vec![step("register", Outcome::Skip, None, "`go` not found, which the go client needs; install Go")];
     vec![
@@ -311,7 +311,7 @@ fn checks(target: &str) -> Vec<FaultCheck> {
         ..FaultCheck::default()
     };
     let lost = FaultViolation {
-        says: "Set(17) at node 1, acknowledged at 6.031 s, never overwritten; node 0 reads 12".into(),
+        says: "Set(17) on node 1, acknowledged at 6.031 s, never overwritten; node 0 reads 12".into(),
         evidence: vec![
             FaultEvidence {
                 line: 812,
@@ -319,7 +319,7 @@ fn checks(target: &str) -> Vec<FaultCheck> {
                 node: Some(1),
                 what: "Set(17) on register 0: acknowledged".into(),
             },
-            FaultEvidence { line: 4_711, at_ms: 20_200.0, node: Some(0), what: "Read at node 0: reads <12>".into() },
+            FaultEvidence { line: 4_711, at_ms: 20_200.0, node: Some(0), what: "Read on node 0: reads <12>".into() },
         ],
     };
     let writes = match target {

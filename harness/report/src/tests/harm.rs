@@ -65,7 +65,7 @@ fn a_missing_permission_check_and_a_lost_deletion_come_before_frequent_differenc
     let page = markdown(&results);
     let first_page = page.split("What stops working").nth(1).unwrap().split("###").next().unwrap();
     assert_in_order(first_page, &[&worst[..], &["Other causes: 20 further requests"]].concat());
-    assert_in_order(first_page, &["Of 43 requests, 42 get", "0 of the 41", "40 more of them", "2 of the 2"]);
+    assert_in_order(first_page, &["Of 43 requests, 42 get", "0 of the 41", "Another 40 of these requests", "2 of the 2"]);
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn a_regression_names_only_the_new_differences_that_count() {
     let comparison = against(&results(true), &results(false), 0.1).unwrap();
     let text = comparison.markdown().unwrap().replace('\\', "");
     assert!(comparison.verdict().contains("12 newly failing, 10 differing in more ways"), "{text}");
-    let weight = "another value of `hosts.weight` at mine, 10 requests (other data): L30, L31, L32, …; \
-                  L30 (GET /nacos/v1/ns/instance/list) has 1.0 in place of 2.0";
+    let weight = "another value of `hosts.weight` on mine, 10 requests (different data): L30, L31, L32, …; \
+                  L30 (GET /nacos/v1/ns/instance/list) has 1.0 instead of 2.0";
     assert_in_order(&text, &["permission not checked", "lost deletion", weight, "L20, L21"]);
     assert!(!text.contains("reason phrase") && !text.contains("cacheMillis"), "{text}");
 }

@@ -35,7 +35,7 @@ fn a_stored_rate_that_collapsed_is_a_range_in_every_output() {
 fn a_large_gain_or_loss_without_steady_rounds_is_not_said_to_stay_the_same() {
     let mut results = collapse();
     let publishes = |results: &Results| {
-        let not_judged = listed(results, "What could not be judged");
+        let not_judged = listed(results, "What could not be compared");
         not_judged.lines().find(|line| line.contains("Publishes")).unwrap().to_owned()
     };
     assert_eq!(listed(&results, "What stays about the same"), "");
@@ -63,7 +63,7 @@ fn a_latency_with_a_slow_or_a_fast_round_is_not_judged_at_either_side() {
     assert!(listed(&overview(), "What gets better").contains("Sync latency"));
     for (target, factor) in [("3xtandem", 10.0), (NACOS, 10.0), (NACOS, 0.1)] {
         let results = with_outlier(target, factor);
-        assert!(listed(&results, "What could not be judged").contains("Sync latency"), "{target} {factor}");
+        assert!(listed(&results, "What could not be compared").contains("Sync latency"), "{target} {factor}");
         assert!(!listed(&results, "What gets better").contains("Sync latency"), "{target} {factor}");
     }
 }
@@ -80,7 +80,7 @@ fn a_comparison_with_a_baseline_names_inconclusive_ratios() {
 #[test]
 fn the_first_page_names_the_figures_of_cold_jvms() {
     let mut results = overview();
-    assert!(first_page(&results).contains("were cold: Sync latency, Push latency, Burst of registrations."));
+    assert!(first_page(&results).contains("were cold: Sync latency, Push latency, Burst convergence."));
     assert!(!first_page(&collapse()).contains("were cold"), "load has a warm-up");
     results.measurements.retain(|row| row.target == "3xtandem");
     assert!(!first_page(&results).contains("were cold"));

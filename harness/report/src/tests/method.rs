@@ -14,14 +14,14 @@ fn section(results: &Results, title: &str) -> String {
 #[test]
 fn a_run_at_saturation_describes_no_open_loop() {
     let method = section(&released("7834b002-20270109-030712-load"), "Method");
-    assert!(method.contains("Saturation") && !method.contains("Open loop"), "{method}");
+    assert!(method.contains("Saturation") && !method.contains("in an open loop"), "{method}");
 }
 
 #[test]
 fn an_open_loop_has_the_lag_of_its_generator_where_the_method_says() {
     let results = released("1f58d26-20261220-015502-standard");
     let method = section(&results, "Method");
-    assert!(method.contains("Open loop") && method.contains("states it below its table of figures"), "{method}");
+    assert!(method.contains("in an open loop") && method.contains("is shown below the table of figures"), "{method}");
     let lag = crate::format::value(results.run.load.generator_lag_p99_ms.unwrap(), "ms");
     let figures = section(&results, "Figures");
     assert!(figures.lines().any(|line| line.contains("Generator") && line.contains(&lag)), "{figures}");

@@ -69,5 +69,5 @@ fn more_than_a_tenth_of_foreign_cpu_time_prevents_publishing() {
     let turn = |percent| Observation::new(foreign_cpu::NAME, "%", Round::of([percent])).with(MEASURE, "machine");
     assert_eq!(objections(&run([turn(10.0), turn(0.0)])), [""; 0]);
     let objections = objections(&run([turn(10.5), turn(0.0)]));
-    assert_eq!(objections, ["Other processes took 10.5 % of the CPU time in a turn of 3xtandem."]);
+    assert_eq!(objections, ["Other processes took 10.5 % of the CPU time in a measurement round of 3xtandem."]);
 }

@@ -145,7 +145,7 @@ fn nothing_of_this_machine_and_nothing_that_is_not_a_site_is_touched() {
     std::fs::create_dir(&other).unwrap();
     std::fs::write(other.join("thesis.txt"), "x").unwrap();
     let error = publish(&[results.clone()], &other).unwrap_err().to_string();
-    assert!(error.contains("holds other things"), "{error}");
+    assert!(error.contains("is not empty and is not a published site"), "{error}");
     results.run.id = "../escape".into();
     assert!(publish(&[results], &dir.path().join("site")).is_err());
     assert_eq!(files(&other).len(), 1);

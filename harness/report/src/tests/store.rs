@@ -16,7 +16,7 @@ fn error_for(text: &str) -> String {
 fn unusable_results_say_what_is_wrong() {
     let dir = tempfile::tempdir().unwrap();
     let missing = format!("{:#}", load(dir.path()).unwrap_err());
-    assert!(missing.contains("no results at") && missing.contains(RESULTS_FILE), "{missing}");
+    assert!(missing.contains("cannot open the results") && missing.contains(RESULTS_FILE), "{missing}");
     for (text, says) in [
         ("{", "not a JSON object"),
         ("[]", "not a JSON object"),
@@ -35,7 +35,7 @@ fn figures_that_json_cannot_hold_are_refused_before_anything_is_written() {
     let mut results = sample();
     results.measurements[0].p50 = f64::NAN;
     let error = format!("{:#}", write_results(&results, dir.path()).unwrap_err());
-    assert!(error.contains("would not be readable again"), "{error}");
+    assert!(error.contains("could not be read back"), "{error}");
     assert!(!dir.path().join(RESULTS_FILE).exists());
 }
 

@@ -133,7 +133,7 @@ fn tandem_and_real_nacos_get_the_same_verdict_for_the_same_run_of_a_scenario() {
         let renamed = swap_words(target, ["tandem", "nacos"]);
         for scenario in &original.scenarios {
             let (expected, found) = (original.verdict(scenario, target), after_swap.verdict(scenario, &renamed));
-            assert_eq!((expected.text, expected.tone), (found.text, found.tone), "{scenario} at {target}");
+            assert_eq!((expected.text, expected.tone), (found.text, found.tone), "{scenario} on {target}");
         }
     }
 }

@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn a_dump_that_is_cut_short_is_refused() {
         for dump in ["INSERT INTO a VALUES ('b", "/* a", "-- MySQL dump 10.13\nUSE a;"] {
-            assert!(split(dump).unwrap_err().to_string().contains("cut short"), "{dump}");
+            assert!(split(dump).unwrap_err().to_string().contains("truncated"), "{dump}");
         }
         assert!(split("-- MySQL dump 10.13\nUSE a;\n-- Dump completed").is_ok());
     }

@@ -83,9 +83,9 @@ async fn an_unusable_dump_is_named_before_anything_starts() {
     let two = "INSERT INTO a.config_info VALUES (1); INSERT INTO b.config_info VALUES (1);";
     for (dump, cause) in [
         (&*encoding_rs::GBK.encode(OF_MYSQLDUMP).0, "line 10 is not UTF-8"),
-        (&OF_MYSQLDUMP.as_bytes()[..OF_MYSQLDUMP.find("UNLOCK").unwrap()], "cut short"),
+        (&OF_MYSQLDUMP.as_bytes()[..OF_MYSQLDUMP.find("UNLOCK").unwrap()], "truncated"),
         (b"SELECT 1;", "no table config_info"),
-        (two.as_bytes(), "db.url.0 names none of them"),
+        (two.as_bytes(), "db.url.0 specifies none of them"),
     ] {
         let error = loaded(".sql", dump).await.unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");
@@ -104,6 +104,6 @@ fn a_statement_about_a_table_is_loaded_or_refused() {
     assert_eq!(tables("DROP TABLE users; INSERT DELAYED IGNORE INTO users VALUES (1);").unwrap(), ["users"]);
     for unknown in ["LOAD DATA LOCAL INFILE 'rows' INTO TABLE users;", "Enter password:\nINSERT INTO users VALUES (1);"]
     {
-        assert!(tables(unknown).unwrap_err().to_string().contains("line 1 names a table of Nacos"), "{unknown}");
+        assert!(tables(unknown).unwrap_err().to_string().contains("line 1 refers to a Nacos table"), "{unknown}");
     }
 }

@@ -133,7 +133,7 @@ fn a_node_or_its_listener_learns_too_late() {
     let late = |published, node, at| stale(published, node, false, at);
     let late_listener = |published, node, at| stale(published, node, true, at);
     fails(&late(32, 0, 42), &[Check::NoLostConfig], "node 0 (tandem) reads \"a=1\" at 42.000 s");
-    fails(&late_listener(32, 1, 42), &[Check::NoLostConfig], "the listener at node 1 (tandem) has \"a=1\"");
+    fails(&late_listener(32, 1, 42), &[Check::NoLostConfig], "the listener on node 1 (tandem) has \"a=1\"");
     // Node 2 is cut off until 40 s.
     fails(&late(56, 2, 66), &[Check::NoLostConfig], "node 2 (tandem) reads");
     for in_time in [late(32, 0, 41), late(32, 2, 42), late_listener(54, 2, 64)] {

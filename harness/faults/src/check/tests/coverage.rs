@@ -116,7 +116,7 @@ fn a_check_whose_subject_is_all_exempt_has_no_verdict() {
         assert!(events.contains(&Event::Phase { at: 80 * S, phase: Phase::End }));
         let (verdict, says) = verdict(name, check, events);
         assert!(
-            verdict == Verdict::Unknown && !says.starts_with("nothing in the history"),
+            verdict == Verdict::Unknown && !says.starts_with("the history contains nothing"),
             "{name}: {verdict:?} {says}"
         );
     }

@@ -53,12 +53,12 @@ fn a_cluster_that_is_unwell_before_the_fault_has_no_verdict() {
         |at| Event::Change(Change { from: 0, to: 1, sent: at * S, done: at * S, is_made: false, shown: None });
     for (tale, problem) in [
         (Tale { others: (10..70).map(refused).collect(), ..lost.clone() }, "10 of 10 writes of the probe failed"),
-        (Tale { silent: vec![(0, 0, 25)], ..lost.clone() }, "node 0 (tandem) answered no query"),
+        (Tale { silent: vec![(0, 0, 25)], ..lost.clone() }, "node 0 (tandem) responded to no query"),
         (Tale::lying(1, 5, 0, 90, false), "node 1 (tandem) lacked 1 of the live instances"),
     ] {
         let fault = recorded(&tale);
         assert_eq!(fault.outcome, Outcome::Error, "{problem}");
-        assert_eq!(fault.violations[0], format!("the cluster was unwell before the fault: {problem}"));
+        assert_eq!(fault.violations[0], format!("the cluster was unhealthy before the fault: {problem}"));
     }
     let refused_later = Tale { others: (21..70).map(refused).collect(), ..lost };
     assert_eq!(recorded(&refused_later).outcome, Outcome::Fail);

@@ -94,7 +94,7 @@ fn a_lost_instance() {
     let finding = judgement.finding(NoLostInstance).unwrap();
     let says = finding.says().unwrap();
     assert!(says.starts_with("instance 5, last acknowledged at 76.005 s"), "{says}");
-    assert!(says.contains("is not shown by node 1 (tandem) at 79.753 s"), "{says}");
+    assert!(says.contains("is not listed by node 1 (tandem) at 79.753 s"), "{says}");
     let gone = finding.figures.iter().find(|it| it.what == "gone again" && it.node == Some(1)).unwrap();
     assert_eq!((gone.values.len(), gone.quantiles().unwrap()[2]), (14, 34_500.0));
 }
@@ -115,7 +115,7 @@ fn a_resurrection() {
     let tale = Tale::lying(1, 12, 41, 43, true);
     fails(&tale, &[Check::NoResurrection], "instance 12, whose deregistration was acknowledged at 30.005 s");
     let says = judged(&tale).finding(Check::NoResurrection).unwrap().says().unwrap();
-    assert!(says.contains("is shown by node 1 (tandem) at 41.253 s") && says.contains("had been gone"), "{says}");
+    assert!(says.contains("is shown by node 1 (tandem) at 41.253 s") && says.contains("had disappeared"), "{says}");
     // A node that still shows the instance at the end also violates agreement.
     let tale = Tale::lying(2, 12, 30, 90, true);
     fails(&tale, &[Check::Agreement, Check::NoResurrection], "shows instance 12 of service 0");
@@ -318,7 +318,7 @@ fn a_zombie() {
 #[test]
 fn a_zombie_at_all_nodes_is_marked_at_its_owner() {
     let addresses = ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"];
-    let owned = "owns it while all members are up";
+    let owned = "is its owner while all members are up";
     // The client spoke to node 2. The hashes are those of `DEFAULT_GROUP@@c` and `127.16.0.12:8080`.
     for (ownership, node, role) in [
         (Ownership::Connection, 2, "had the connection of its client"),
@@ -352,7 +352,7 @@ fn an_emptied_service() {
     fails(&tale, &[Check::NoEmptiedService], "node 2 (tandem) shows service 1 empty at 41.253 s");
     let says = judged(&tale).finding(Check::NoEmptiedService).unwrap().says().unwrap();
     assert!(
-        says.contains("for 2.000 s, while clients keep 6 instances alive, e.g. instance 1, acknowledged"),
+        says.contains("for 2.000 s, although clients keep 6 instances alive, such as instance 1, acknowledged"),
         "{says}"
     );
     // A node without an answer does not count as empty. A node that answers right after its start does.
@@ -378,7 +378,7 @@ fn an_empty_push_and_an_older_one() {
     let older = judgement.finding(Check::NoEmptiedService).unwrap().figures.last().unwrap().clone();
     assert_eq!((older.what.as_str(), older.values), ("pushes older than one before", vec![1.0]));
     tale.pushes.push(push(33, 8, &[]));
-    fails(&tale, &[Check::NoEmptiedService], "an empty service 0 is pushed to subscriber 0 at 33.000 s");
+    fails(&tale, &[Check::NoEmptiedService], "an empty list for service 0 is pushed to subscriber 0 at 33.000 s");
 }
 
 #[test]
@@ -428,7 +428,7 @@ fn disagreement() {
     assert!(says.contains("node 2 (tandem) shows instance 15 of service 1 and node 0 (tandem) does not"), "{says}");
     // The nodes agree, but too late.
     let tale = Tale::lying(2, 5, 39, 47, false);
-    fails(&tale, &[Check::Agreement], "before it agreed 7.250 s after the heal, where 5.000 s are allowed");
+    fails(&tale, &[Check::Agreement], "and converged only 7.250 s after the fault ended (the limit is 5.000 s)");
 }
 
 #[test]
@@ -465,7 +465,7 @@ fn a_node_that_is_not_looked_at_or_gives_no_answer() {
     }
     let tale = Tale { silent: vec![(1, 38, 90)], ..Tale::default() };
     let says = judged(&tale).finding(Check::Agreement).unwrap().says().unwrap();
-    assert_eq!(says, "node 1 (tandem) answers no look after the heal at 40.000 s");
+    assert_eq!(says, "node 1 (tandem) responded to no poll after the last fault ended at 40.000 s");
     assert_eq!(judged(&tale).verdict, Verdict::Fail);
 }
 
@@ -481,15 +481,15 @@ fn a_fault_that_did_not_bite_or_a_generator_that_lagged_is_no_pass_and_no_fail()
     tale.proof = Some(false);
     assert_eq!(unready(&tale), format!("{fault}0 packets dropped"));
     tale.proof = None;
-    assert_eq!(unready(&tale), format!("{fault}nothing proves that it had one"));
+    assert_eq!(unready(&tale), format!("{fault}no effect could be confirmed"));
     tale.others = vec![Event::Unsent { due: 1 }];
     assert_eq!(unready(&tale), "the load generator could not keep up: 1 operations were due and not sent");
     let mut tale = Tale::default();
     tale.header.checks = vec!["agreement".into(), "eternity".into()];
-    assert_eq!(unready(&tale), "the scenario demands \"eternity\", which is no check");
+    assert_eq!(unready(&tale), "the scenario requires \"eternity\", which is not a known check");
     let mut events = Tale::default().events();
     events.retain(|it| !matches!(it, Event::Phase { phase: Phase::End, .. }));
-    assert_eq!(judge(&events).unwrap().unready, ["the history has no end"]);
+    assert_eq!(judge(&events).unwrap().unready, ["the history is incomplete"]);
     let mut events = Tale::default().events();
     for event in &mut events {
         if let Event::Op(op) = event {
@@ -517,7 +517,7 @@ fn from_the_first_fault_on_operations_are_answered_in_time() {
     fails(
         &tale,
         &[Check::Availability],
-        "an operation of client 3 was answered after 11.0 s, where 10.0 s are allowed",
+        "an operation of client 3 was answered after 11.0 s, but the limit is 10.0 s",
     );
 }
 
@@ -531,7 +531,7 @@ fn availability_is_held_to_a_bound_where_there_is_one() {
     tale.others = (0..20).map(|it| failed(it, 25)).collect();
     tale.header.answered_min = Some(0.9);
     tale.header.checks = vec!["availability".into()];
-    fails(&tale, &[Check::Availability], "operations were answered in phase during, ");
+    fails(&tale, &[Check::Availability], "operations got a response in phase during, ");
     tale.header.answered_min = Some(0.5);
     let judgement = judged(&tale);
     assert_eq!(judgement.verdict, Verdict::Pass);
@@ -551,7 +551,7 @@ fn a_check_that_is_demanded_and_has_nothing_to_judge_is_unknown() {
     tale.header.checks = vec!["no-lost-write".into()];
     let judgement = judged(&tale);
     assert_eq!(judgement.verdict, Verdict::Unknown);
-    assert!(judgement.finding(Check::NoLostWrite).unwrap().says().unwrap().starts_with("nothing in the history"));
+    assert!(judgement.finding(Check::NoLostWrite).unwrap().says().unwrap().starts_with("the history contains nothing"));
 }
 
 #[test]
@@ -574,7 +574,7 @@ fn a_slow_probe() {
     if let Some(Event::Change(it)) = tale.others.last_mut() {
         it.shown = None;
     }
-    fails(&tale, &[Check::SyncLatency], "node 1 (tandem) did not show in time what node 0 (tandem) acknowledged at ");
+    fails(&tale, &[Check::SyncLatency], "node 1 (tandem) did not list in time the change that node 0 (tandem) acknowledged at ");
     let mut tale = probed();
     tale.header.checks = vec!["sync-latency".into()];
     assert!(judged(&tale).finding(Check::SyncLatency).unwrap().says().unwrap().contains("10 changes were seen before"));
@@ -644,7 +644,7 @@ fn nodes_must_also_agree_between_two_faults() {
     let others = vec![Event::Fault(second), proof, Event::Healed { at: 52 * S, fault: 1 }];
     let tale = |until| Tale { others: others.clone(), ..Tale::lying(1, 5, 42, until, false) };
     assert_eq!(judged(&tale(44)).verdict, Verdict::Pass);
-    fails(&tale(48), &[Check::Agreement], "after the heal and before the next fault");
+    fails(&tale(48), &[Check::Agreement], "after a fault ended and before the next fault");
 }
 
 #[test]

@@ -74,7 +74,7 @@ fn a_lost_write() {
     fails(
         &tale,
         &[NoLostWrite, LinearizableWrites, LinearizableReads],
-        "register 0: Set(3) at node 2, acknowledged at 50.010 s",
+        "register 0: Set(3) on node 2, acknowledged at 50.010 s",
     );
     let says = judged(&tale).finding(NoLostWrite).unwrap().says().unwrap();
     assert!(says.contains("never overwritten; node 0 (tandem) reads 2 at 75.010 s"), "{says}");
@@ -105,7 +105,7 @@ fn a_lost_write_that_was_overwritten_later() {
     for it in tale.persistent.iter_mut().filter(|it| it.sent >= 70 * S) {
         it.outcome = Outcome::Value(Some(5));
     }
-    let words = "register 0: Set(4) at node 1, acknowledged at 60.010 s";
+    let words = "register 0: Set(4) on node 1, acknowledged at 60.010 s";
     fails(&tale, &[Check::NoLostWrite, Check::LinearizableReads], words);
     // A single read of the value proves that the write was not lost.
     tale.persistent.push(read(2, 64_000, 4));
@@ -159,7 +159,7 @@ fn what_comes_to_sight_late_is_stale_and_not_lost() {
     assert_eq!((finding.verdict, finding.count), (Verdict::Fail, 3));
     let says = &finding.violations[0].says;
     assert!(says.starts_with("register 0: node 0 (tandem) reads 1 at 31.010 s"), "{says}");
-    assert!(says.contains(" s, 0.990 s after Set(2) at node 0, acknowledged at 30.010 s"), "{says}");
+    assert!(says.contains(" s, 0.990 s after Set(2) on node 0, acknowledged at 30.010 s"), "{says}");
     tale.header.checks = vec!["linearizable-reads".into()];
     fails(&tale, &[Check::LinearizableReads], "0.990 s after Set(2)");
 }
@@ -182,7 +182,7 @@ fn writes_in_another_order_than_they_were_made_in() {
     fails(&tale, &[LinearizableWrites, LinearizableReads], "node 0 (tandem) reads 2 at 30.510 s");
     let says = judged(&tale).finding(LinearizableWrites).unwrap().says().unwrap();
     assert!(
-        says.contains("and 1 for the first time at 31.010 s") && says.contains("but Set(1) at node 1, ack"),
+        says.contains("and 1 for the first time at 31.010 s") && says.contains("but Set(1) on node 1, ack"),
         "{says}"
     );
 }

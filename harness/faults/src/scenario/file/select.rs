@@ -115,8 +115,8 @@ mod tests {
         }
         for (wrong, told) in [
             ("leadr", "\"leadr\" selects no node; did you mean \"leader\"?"),
-            ("kind:tandm", "\"kind:tandm\" is no kind of node; did you mean \"tandem\"?"),
-            ("owner-of:x", "\"owner-of:x\" names no service: write owner-of:0 for the first one of the load"),
+            ("kind:tandm", "\"kind:tandm\" is not a kind of node; did you mean \"tandem\"?"),
+            ("owner-of:x", "\"owner-of:x\" does not specify a service; write owner-of:0 for the first service of the load"),
         ] {
             assert_eq!(wrong.parse::<Selector>().unwrap_err().to_string(), told);
         }

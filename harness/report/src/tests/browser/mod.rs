@@ -74,7 +74,7 @@ fn levels_are_a_switch(browser: &mut Browser, page: &Path) {
         let sentence = browser.eval("document.querySelector('[data-level]:not([hidden]) p a').textContent");
         let count = browser.number(&format!("{CASES}.length")) as u64;
         assert!(
-            sentence.as_str().unwrap().starts_with(&format!("Differences in {} of", crate::format::count(count))),
+            sentence.as_str().unwrap().starts_with(&format!("Responses differ in {} of", crate::format::count(count))),
             "{sentence}"
         );
         counts.push(count);
@@ -108,7 +108,7 @@ fn back_keeps_table_and_url_together(browser: &mut Browser, page: &Path) {
 }
 
 fn the_first_page_has_two_languages_and_two_sheets(browser: &mut Browser, page: &Path) {
-    for (query, title) in [("", "Tandem in place of Nacos 2.3.2"), ("?lang=zh", "用 Tandem 替换 Nacos 2.3.2")] {
+    for (query, title) in [("", "Replacing Nacos 2.3.2 with Tandem"), ("?lang=zh", "用 Tandem 替换 Nacos 2.3.2")] {
         browser.open(page, query, PHONE, false);
         assert_eq!(browser.eval("document.querySelector('.first-page:not([hidden]) h1').textContent"), title);
         assert!(browser.number("document.documentElement.scrollWidth") <= i64::from(PHONE.0));
