@@ -133,7 +133,7 @@ mod tests {
         assert_eq!(parts.iter().map(|it| it.field.as_str()).collect::<Vec<_>>(), ["status", "body"]);
         let body = &parts[1].observed;
         assert_eq!(body.mark, "B");
-        assert!(body.before.starts_with("(49,840 characters alike)") && body.before.chars().count() < 200);
+        assert!(body.before.starts_with("(49,840 equal characters)") && body.before.chars().count() < 200);
         assert!(body.after.contains("(49,920 more characters)"));
     }
 

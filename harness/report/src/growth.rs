@@ -74,12 +74,12 @@ mod tests {
     #[test]
     fn known_laws_are_recognised() {
         for (figure, expected) in [
-            (Box::new(|_| 7.0) as Box<dyn Fn(f64) -> f64>, "constant (exponent 0.0, between neighbours 0.0 to 0.0)"),
+            (Box::new(|_| 7.0) as Box<dyn Fn(f64) -> f64>, "constant (exponent 0.0; 0.0 to 0.0 between adjacent points)"),
             (
                 Box::new(|x: f64| 3.0 * x.sqrt()),
                 "grows with the square root (exponent 0.5; 0.5 to 0.5 between adjacent points)",
             ),
-            (Box::new(|x| 0.2 * x), "linear (exponent 1.0, between neighbours 1.0 to 1.0)"),
+            (Box::new(|x| 0.2 * x), "linear (exponent 1.0; 1.0 to 1.0 between adjacent points)"),
             (Box::new(|x| x * x), "grows quadratically (exponent 2.0; 2.0 to 2.0 between adjacent points)"),
             (Box::new(|x| 5.0 / x), "falls (exponent -1.0, between neighbours -1.0 to -1.0)"),
         ] {
@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn a_base_cost_shows_in_the_spread() {
         let text = words(|x| 100.0 + x);
-        assert!(text.starts_with("grows with the square root") && text.ends_with("0.0 to 1.0)"), "{text}");
+        assert!(text.starts_with("grows with the square root") && text.ends_with("0.0 to 1.0 between adjacent points)"), "{text}");
     }
 
     #[test]

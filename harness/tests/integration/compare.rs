@@ -27,7 +27,7 @@ async fn a_split_cluster_fails_the_run() {
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert!(results.measurements.iter().any(|it| it.experiment == "push-latency"), "the written node pushes: {said}");
     assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("FAIL: push-latency at "), "{said}");
+    assert!(said.contains("FAIL: push-latency on "), "{said}");
     assert!(said.lines().any(|it| it.starts_with("To reproduce: ") && it.contains("--protocol grpc")), "{said}");
 }
 

@@ -194,7 +194,7 @@ fn a_target_that_cannot_be_launched_is_one_sentence_and_exit_code_2() {
     let no_engine = format!("unix://{}/no.sock", place.path().display());
     for (target, sentence) in [
         ("docker:nacos/nacos-server:1.4.1", "no Docker engine responds"),
-        ("nacos@0.1", "cannot be fetched from Maven"),
+        ("nacos@0.1", "cannot download Nacos 0.1 from Maven"),
         ("eureka", "is not a kind of target"),
     ] {
         let output = Command::new(env!("CARGO_BIN_EXE_tandem"))

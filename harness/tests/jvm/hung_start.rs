@@ -111,7 +111,7 @@ async fn run_after_a_hang(second_hangs: bool) -> Option<Run> {
     let output = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
     assert!(races.into_iter().all(|race| race.join().is_ok()), "{output}");
     assert_eq!(fs::read_to_string(folder.path().join("starts")).unwrap().lines().count(), 2, "{output}");
-    assert_eq!(output.matches("leader of persistent data); it is started again").count(), 1, "{output}");
+    assert_eq!(output.matches("leader for persistent data), so it is started again").count(), 1, "{output}");
     Some(Run { folder, has_passed: done.status.success(), output })
 }
 

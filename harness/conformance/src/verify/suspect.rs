@@ -125,7 +125,7 @@ impl Suspect {
                     found.not_read(
                         topic,
                         "all nodes",
-                        format!("{} differs at every read, and keeps changing", track.item),
+                        format!("{} differs on every read, and keeps changing", track.item),
                     );
                 }
                 (true, false) => found.differences.push(Difference::of(track, readers)),

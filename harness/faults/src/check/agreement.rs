@@ -161,7 +161,7 @@ fn disagrees(history: &HistoryIndex<'_>, node: usize, service: usize, bad: usize
     let Some(look) = history.nodes.get(node).and_then(|it| it.services.get(service)?.get(bad)) else { return };
     let Some(wrong) = wrong(history, node, service, look) else { return };
     finding.violated(history, || {
-        let verb = if wrong.is_missing { "lacks" } else { "shows" };
+        let verb = if wrong.is_missing { "lacks" } else { "lists" };
         let (name, at) = (history.node_name_at(node, look.sent), seconds(look.done));
         let ack = || history.last_ack(wrong.instance, look.sent).map(|it| it.1);
         let says = format!("{name} {verb} instance {} of service {service} at {at}, {how}", wrong.instance);

@@ -34,7 +34,7 @@ pub(super) fn clause(history: &HistoryIndex<'_>, instance: u32, time: Us) -> Str
     let Some(node) = at(history, instance, time) else { return String::new() };
     let name = history.node_name_at(node, time);
     match history.header.ownership {
-        Some(Ownership::Connection) => format!("; its client was connected to {name}"),
+        Some(Ownership::Connection) => format!("; {name} held its client's connection"),
         _ => format!("; {name} is its owner while all members are up"),
     }
 }

@@ -77,8 +77,8 @@ fn a_run_of_one_experiment_without_anything_to_compare_still_renders() {
     results.faults.clear();
     results.ratios.clear();
     results.skipped.clear();
-    assert!(markdown(&results).contains("## Repeat"));
-    assert!(!html(&results).contains("id=\"compatibility\"") && !html(&results).contains("in place of"));
+    assert!(markdown(&results).contains("## How to reproduce"));
+    assert!(!html(&results).contains("id=\"compatibility\"") && !html(&results).contains("Replacing "));
     assert!(junit(&results).contains("tests=\"0\""));
 }
 

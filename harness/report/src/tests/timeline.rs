@@ -11,7 +11,7 @@ fn a_violation_stands_among_the_events_and_log_lines_of_its_time() {
     let in_order = [
         "| 5.0 s | harness | leader cut off",
         "| 6.0 s | node 2 (nacos) | is missing up to 7 live instances",
-        "| 6.0 s | node 1 (nacos) | Set(17) on register 0: acknowledged – shows violation 1",
+        "| 6.0 s | node 1 (nacos) | Set(17) on register 0: acknowledged – evidence for violation 1",
         "| 6.2 s | node 1 (nacos) | nacos.log: WARN node 0 is down",
         "| 7.0 s | node 1 (nacos) | leads",
         "| 20.2 s | node 0 (nacos) | Violation 1, no-lost-write: ",

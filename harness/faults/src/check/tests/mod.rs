@@ -115,10 +115,10 @@ fn a_resurrection() {
     let tale = Tale::lying(1, 12, 41, 43, true);
     fails(&tale, &[Check::NoResurrection], "instance 12, whose deregistration was acknowledged at 30.005 s");
     let says = judged(&tale).finding(Check::NoResurrection).unwrap().says().unwrap();
-    assert!(says.contains("is shown by node 1 (tandem) at 41.253 s") && says.contains("had disappeared"), "{says}");
+    assert!(says.contains("is listed by node 1 (tandem) at 41.253 s") && says.contains("had disappeared"), "{says}");
     // A node that still shows the instance at the end also violates agreement.
     let tale = Tale::lying(2, 12, 30, 90, true);
-    fails(&tale, &[Check::Agreement, Check::NoResurrection], "shows instance 12 of service 0");
+    fails(&tale, &[Check::Agreement, Check::NoResurrection], "lists instance 12 of service 0");
 }
 
 #[test]
@@ -308,11 +308,11 @@ fn a_zombie() {
         "node 2 has heard the client last, and may send it after the heal"
     );
     let tale = Tale { fault: "pause", ..tale };
-    fails(&tale, &[Check::NoZombie], "instance 11, whose client was last heard of at 25.005 s");
+    fails(&tale, &[Check::NoZombie], "instance 11, whose client was last active at 25.005 s");
     let says = judged(&tale).finding(Check::NoZombie).unwrap().says().unwrap();
-    assert!(says.contains("is shown by node 0 (tandem) at 60.253 s") && says.ends_with("gone by 60.005 s"), "{says}");
+    assert!(says.contains("is listed by node 0 (tandem) at 60.253 s") && says.ends_with("gone by 60.005 s"), "{says}");
     assert_eq!(judged(&Tale::lying(2, 11, 50, 64, true)).verdict, Verdict::Pass);
-    fails(&Tale::lying(2, 11, 50, 90, true), &[Check::Agreement, Check::NoZombie], "shows instance 11");
+    fails(&Tale::lying(2, 11, 50, 90, true), &[Check::Agreement, Check::NoZombie], "lists instance 11");
 }
 
 #[test]
@@ -321,7 +321,7 @@ fn a_zombie_at_all_nodes_is_marked_at_its_owner() {
     let owned = "is its owner while all members are up";
     // The client spoke to node 2. The hashes are those of `DEFAULT_GROUP@@c` and `127.16.0.12:8080`.
     for (ownership, node, role) in [
-        (Ownership::Connection, 2, "had the connection of its client"),
+        (Ownership::Connection, 2, "held its client's connection"),
         (Ownership::Service, 0, owned),
         (Ownership::Address, 1, owned),
     ] {
@@ -349,7 +349,7 @@ fn the_instance_of_a_silent_client_must_outlast_its_timeout() {
 fn an_emptied_service() {
     let lies = [1, 3, 5, 7, 9, 11, 13].map(|it| (2, it, 41, 43, false)).to_vec();
     let mut tale = Tale { lies, ..Tale::default() };
-    fails(&tale, &[Check::NoEmptiedService], "node 2 (tandem) shows service 1 empty at 41.253 s");
+    fails(&tale, &[Check::NoEmptiedService], "node 2 (tandem) lists service 1 as empty at 41.253 s");
     let says = judged(&tale).finding(Check::NoEmptiedService).unwrap().says().unwrap();
     assert!(
         says.contains("for 2.000 s, although clients keep 6 instances alive, such as instance 1, acknowledged"),
@@ -425,7 +425,7 @@ fn disagreement() {
     let judgement = judge(&events).unwrap();
     assert_eq!((judgement.verdict, criers(&judgement)), (Verdict::Fail, vec![Check::Agreement]));
     let says = judgement.finding(Check::Agreement).unwrap().says().unwrap();
-    assert!(says.contains("node 2 (tandem) shows instance 15 of service 1 and node 0 (tandem) does not"), "{says}");
+    assert!(says.contains("node 2 (tandem) lists instance 15 of service 1, but node 0 (tandem) does not"), "{says}");
     // The nodes agree, but too late.
     let tale = Tale::lying(2, 5, 39, 47, false);
     fails(&tale, &[Check::Agreement], "and converged only 7.250 s after the fault ended (the limit is 5.000 s)");
@@ -448,7 +448,7 @@ fn an_instance_that_is_served_as_unhealthy() {
     let finding = judged(45, 2);
     assert_eq!((finding.verdict, finding.count), (Verdict::Fail, 1));
     let says = finding.says().unwrap();
-    assert!(says.starts_with("node 1 (tandem) shows 1 instances of service 1 as unhealthy at 79.753 s"), "{says}");
+    assert!(says.starts_with("node 1 (tandem) lists 1 instances of service 1 as unhealthy at 79.753 s"), "{says}");
     // Instance 11 has no live client.
     assert_eq!(judged(45, 5).verdict, Verdict::Pass);
 }
@@ -570,7 +570,7 @@ fn a_slow_probe() {
             it.shown = Some(it.done + 9_000);
         }
     }
-    fails(&tale, &[Check::SyncLatency], "took 9.0 ms at p99 during the fault, 3.0 ms before");
+    fails(&tale, &[Check::SyncLatency], "took 9.0 ms at p99 during the fault, and 3.0 ms before it");
     if let Some(Event::Change(it)) = tale.others.last_mut() {
         it.shown = None;
     }
