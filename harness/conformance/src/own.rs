@@ -130,7 +130,7 @@ impl OwnSession<'_> {
         }
         let is_expected = |result: &CaseResult| result.expected.is_none();
         if results.iter().all(|result| has_tag(result, REFUSED) && !is_expected(result)) {
-            let reason = "real Nacos refuses every request of the files, so they show nothing".to_owned();
+            let reason = "Nacos refuses every request in the files, so the comparison proves nothing".to_owned();
             verdicts.skipped.push(Skipped { what: "a request that works".to_owned(), reason });
         }
         verdicts.conformance = Conformance { level: self.level, ..summarised(name, results) };

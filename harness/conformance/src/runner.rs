@@ -239,7 +239,7 @@ impl<'a> Sequence<'a> {
             let known = known.filter(|_| is_first_generation(&case.since) == is_first_generation(&options.version));
             let verdict = Verdict { case, topology, target, known };
             if topology == Topology::Cluster3 && !options.destructive && is_destructive(case) {
-                let reason = "stops the Raft group of a real cluster for good; asked only of clusters started for it";
+                let reason = "stops the Raft group of a Nacos cluster permanently, so it is sent only to clusters started for it";
                 out.extend(verdict.result(Outcome::Skip, reason));
                 continue;
             }

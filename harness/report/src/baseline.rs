@@ -166,8 +166,8 @@ fn aligned(new: &Results, old: &Results) -> Result<(), Unaligned> {
     same("the protocol (--protocol)", &protocol(new), &protocol(old))?;
     let judged = old.conformance.as_ref().is_some_and(|it| !it.cases.is_empty());
     if old.ratios.is_empty() && !judged && old.faults.is_empty() && processor_times(old).next().is_none() {
-        let reason = "the baseline holds neither API cases, fault scenarios, ratios nor CPU time. Latencies of \
-                      different runs are never compared: measure a second target in both runs";
+        let reason = "the baseline has no API cases, fault scenarios, ratios or CPU times. Latencies of \
+                      different runs are never compared, so measure a second target in both runs";
         return Err(Unaligned(reason.to_owned()));
     }
     // Ratios depend on the machine, answers do not.

@@ -262,7 +262,7 @@ impl Stage<'_> {
         let is_served = |node: &&Node| !sdk.speaks_grpc() || node.serves_grpc();
         let served: Vec<&Node> = cluster.nodes.iter().filter(is_served).collect();
         let Some(first) = served.first() else {
-            let reason = "nodes before 2.0 do not speak gRPC".to_owned();
+            let reason = "nodes before 2.0 do not support gRPC".to_owned();
             return unable(Unable { outcome: Outcome::Skip, reason });
         };
         let [write, subscribe] = [write, subscribe].map(|node| if is_served(&node) { node } else { first });

@@ -46,7 +46,7 @@ pub(crate) async fn run(args: MembersArgs) -> Result<ExitCode> {
             launch: options.clone(),
         };
         if let Err(reason) = session.target().check_members() {
-            verdicts.skipped.push(Skipped { what: format!("{} between real nodes", session.subject), reason });
+            verdicts.skipped.push(Skipped { what: format!("{} between Nacos nodes", session.subject), reason });
             continue;
         }
         let judged = unless_stopped(&run.stop, session.run()).await?;

@@ -120,7 +120,7 @@ fn noticed(mut result: CaseResult, observed: &Given) -> CaseResult {
 fn judge(id: &str, target: &str, expected: &Given, observed: &Given, known: Option<&Differences>) -> CaseResult {
     let ((expected, at), (observed, here)) = (expected, observed);
     let what = match id {
-        "WF01" => "the owner is silent",
+        "WF01" => "the owner is unresponsive",
         "WF02" => "the owner is dead",
         _ => "the dead owner was noticed",
     };
@@ -139,7 +139,7 @@ fn judge(id: &str, target: &str, expected: &Given, observed: &Given, known: Opti
         Err(reason) => return CaseResult { reason, ..result },
     };
     if (id == "WF03") != (expected.status == 200) {
-        result.reason = format!("between real nodes the answer was {} `{}`", expected.status, expected.body);
+        result.reason = format!("between Nacos nodes the answer was {} `{}`", expected.status, expected.body);
         return result;
     }
     let rules = Rules::of(&Case::bare(id), Topology::Standalone);

@@ -195,7 +195,7 @@ impl Stage<'_> {
         {
             let (count, status, body) = (expected.sent.len(), answer.status, kept(&answer.body));
             result.reason = format!(
-                "the real nodes sent each other {count} such requests, not {}; the answer was {status} `{body}`",
+                "the Nacos nodes sent each other {count} such requests, not {}; the answer was {status} `{body}`",
                 rule.count
             );
             return result;
@@ -264,7 +264,7 @@ pub(super) fn judge_seen(
     let judge = |((id, expected), (_, observed)): (&(&'static str, String), &(&'static str, String))| {
         let (result, documented) = open(id);
         if !expected.contains(documented) {
-            return CaseResult { reason: format!("the real node did not do as documented: {expected}"), ..result };
+            return CaseResult { reason: format!("the Nacos node did not do as documented: {expected}"), ..result };
         }
         let found: Vec<_> =
             (expected != observed).then(|| format!("`{expected}` ≠ `{observed}`")).into_iter().collect();

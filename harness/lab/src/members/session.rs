@@ -118,6 +118,6 @@ fn roles(cluster: &Cluster) -> Result<([usize; 2], usize)> {
     };
     match (of(true).collect::<Vec<_>>().as_slice(), of(false).next()) {
         ([one, two], Some(subject)) => Ok(([*one, *two], subject)),
-        _ => bail!("{} does not have two real nodes and one other", cluster.target),
+        _ => bail!("{} does not have two Nacos nodes and one other node", cluster.target),
     }
 }

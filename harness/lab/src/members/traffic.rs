@@ -68,7 +68,7 @@ fn judge(
     let (expected, observed) = (between(seen, case, reference), between(seen, case, assigned));
     let period = Duration::from_secs_f64(case.every.unwrap_or(1.0));
     let Some(first) = expected.first() else {
-        result.reason = "the real nodes sent each other none".to_owned();
+        result.reason = "the Nacos nodes sent each other none".to_owned();
         return result;
     };
     let mut found = Vec::new();

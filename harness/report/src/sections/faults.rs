@@ -226,6 +226,7 @@ fn figure_label(name: &str) -> &str {
         "back from a starting official node" => "time until a starting Nacos node brought a removed instance back",
         "between two looks" => "interval between two polls",
         "gone again" => "time for which a listed instance disappeared",
+        "heal → agreement" => "time from the end of the fault to convergence",
         "heal → end, without agreement" => "time without convergence, from the end of the fault to the end of the run",
         "how stale" => "age of stale reads",
         "looks with a gap that an official node caused" => "polls in which a Nacos node caused a missing instance",

@@ -247,5 +247,5 @@ fn a_baseline_of_nothing_gates_nothing_and_is_refused() {
     old.conformance = None;
     old.faults.clear();
     let error = against(&sample(), &old, 0.1).unwrap_err().to_string();
-    assert!(error.contains("the baseline holds neither"), "{error}");
+    assert!(error.contains("the baseline has no API cases"), "{error}");
 }

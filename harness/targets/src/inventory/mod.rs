@@ -283,7 +283,7 @@ impl Inventory {
 
     /// Fails for a part that r-nacos does not show.
     pub fn shows_administration(&self) -> Result<()> {
-        let reason = "a server that states no version, such as r-nacos, has no API for them";
+        let reason = "a server that reports no version, such as r-nacos, has no API for them";
         ensure!(self.dialect != Dialect::Basic, Hidden(reason));
         Ok(())
     }
