@@ -2,6 +2,8 @@
 
 use std::io::Read as _;
 
+use tandem_results::experiments::burst;
+
 use super::fixture::sample;
 use crate::store::RESULTS_FILE;
 use crate::{load, write_results};
@@ -65,4 +67,19 @@ fn results_are_unpacked_if_their_name_says_so() {
     assert_eq!(loaded("run.json.gz", &packed).unwrap().run.id, sample().run.id);
     assert!(loaded("run.json", &packed).is_err());
     assert!(loaded("run.json.gz", &packed[..packed.len() - 3]).is_err());
+}
+
+#[test]
+fn the_texts_of_an_earlier_release_get_the_present_wording() {
+    let mut results = sample();
+    results.skipped[0].what = "disk-lost at 3xtandem".to_owned();
+    let position = results.measurements.iter().position(|row| row.experiment == burst::NAME).unwrap();
+    let note = |round| format!("round {round}: a:1: counted everything while {round} services were incomplete; time by lists");
+    results.measurements[position].notes = vec![note(1), note(2), "another note".to_owned()];
+    let dir = tempfile::tempdir().unwrap();
+    write_results(&results, dir.path()).unwrap();
+
+    let loaded = load(dir.path()).unwrap();
+    assert_eq!(loaded.skipped[0].what, "disk-lost on 3xtandem");
+    assert_eq!(loaded.measurements[position].notes, [burst::COUNTER_WAS_EARLY, "another note"]);
 }
