@@ -121,8 +121,12 @@ pub async fn doctor(nacos_home: Option<&Path>) -> Doctor {
         cached: is_ok(&cache),
         recordings: recordings_dir(),
     });
-    let cargo =
-        check_tool("Rust", "cargo", "--version", "is needed to build tandem-server from a checkout; install it from rustup.rs");
+    let cargo = check_tool(
+        "Rust",
+        "cargo",
+        "--version",
+        "is needed to build tandem-server from a checkout; install it from rustup.rs",
+    );
     let (namespaces, clocks) = (check_namespaces(), check_clocks());
     let mut rows = vec![cargo, jdk, maven, engine, cache, home, namespaces, clocks, recordings];
     rows.extend(Sdk::ALL.map(check_client));
@@ -216,7 +220,9 @@ fn decide(found: &Found<'_>) -> Reference {
         }
         match (found.docker, found.official_image) {
             (true, true) => break 'source ReferenceSource::Docker { image: official_image() },
-            (true, false) => passed_over.push(format!("{} is not available locally and cannot be pulled", official_image())),
+            (true, false) => {
+                passed_over.push(format!("{} is not available locally and cannot be pulled", official_image()))
+            }
             (false, _) => passed_over.push("no Docker engine responds".to_owned()),
         }
         match (found.java, found.maven || found.cached) {
@@ -225,7 +231,9 @@ fn decide(found: &Found<'_>) -> Reference {
                 break 'source ReferenceSource::Maven { versions };
             }
             (false, _) => passed_over.push("there is no Java runtime".to_owned()),
-            (true, false) => passed_over.push("Java is installed, but there is no Maven to download the jars".to_owned()),
+            (true, false) => {
+                passed_over.push("Java is installed, but there is no Maven to download the jars".to_owned())
+            }
         }
         match &found.recordings {
             Some(dir) => ReferenceSource::Recordings { dir: dir.clone() },
@@ -299,7 +307,13 @@ async fn check_docker() -> (Row, bool) {
         Ok((version, true)) => (ok(NAME, format!("version {version}, and {image} is available")), true),
         Ok((version, false)) => {
             let stand_in = "compat/docker/stand-in/build builds a substitute image";
-            (ok(NAME, format!("version {version}, but {image} is not available locally and cannot be pulled; {stand_in}")), false)
+            (
+                ok(
+                    NAME,
+                    format!("version {version}, but {image} is not available locally and cannot be pulled; {stand_in}"),
+                ),
+                false,
+            )
         }
         Err(_) => {
             let help = "`docker:` targets and the official image need an engine, so start it or set DOCKER_HOST";
@@ -323,7 +337,10 @@ fn check_cache() -> Row {
         }
     }
     if good.is_empty() {
-        return missing(NAME, format!("{} does not contain Nacos yet; the first run downloads it with Maven", dir.display()));
+        return missing(
+            NAME,
+            format!("{} does not contain Nacos yet; the first run downloads it with Maven", dir.display()),
+        );
     }
     ok(NAME, format!("{} contains Nacos {}, and all jars match their pinned hashes", dir.display(), good.join(", ")))
 }
@@ -351,9 +368,10 @@ fn check_nacos_home(dir: Option<&Path>) -> Row {
     match dir.map(|dir| (dir, nacos::distribution_version(dir))) {
         Some((dir, Ok(version))) => ok(NAME, format!("Nacos {version} in {}", dir.display())),
         Some((_, Err(error))) => missing(NAME, format!("{error:#}")),
-        None => {
-            missing(NAME, "not specified; to start Nacos from an unpacked distribution, pass its directory with --nacos-home")
-        }
+        None => missing(
+            NAME,
+            "not specified; to start Nacos from an unpacked distribution, pass its directory with --nacos-home",
+        ),
     }
 }
 

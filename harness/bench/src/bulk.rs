@@ -125,7 +125,9 @@ pub(super) fn allow_connections(count: usize) -> Result<(), String> {
     // If this fails, the present limit counts.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     match getrlimit(Resource::Nofile).current.filter(|it| count as u64 + OTHER_FILES > *it) {
-        Some(limit) => Err(format!("{count} connections exceed the limit of {limit} open files; raise it with ulimit -n")),
+        Some(limit) => {
+            Err(format!("{count} connections exceed the limit of {limit} open files; raise it with ulimit -n"))
+        }
         None => Ok(()),
     }
 }

@@ -21,7 +21,7 @@ use indexmap::IndexMap;
 use rand::seq::SliceRandom as _;
 use tandem_client::{Api, Instance, NacosClient};
 use tandem_results::experiments::About;
-use tandem_results::experiments::burst::{COUNTER_WAS_EARLY, TIMED_BY_LISTS, ABOUT, NAME, SIZE};
+use tandem_results::experiments::burst::{ABOUT, COUNTER_WAS_EARLY, NAME, SIZE, TIMED_BY_LISTS};
 use tandem_results::stats::Round;
 use tokio::time::Instant;
 

@@ -68,9 +68,11 @@ impl Experiment for Fleet {
             let phases = PHASES.into_iter().filter(|it| *it != Phase::Loss || victim(session).is_some());
             let mut rows = live(session, &plan, &Vec::from_iter(phases)).await?;
             if let Some(row) = rows.first_mut().filter(|_| victim(session).is_none()) {
-                row.notes
-                    .push("the node failure was skipped, because it needs several nodes that this run has started as \
-                         processes".into());
+                row.notes.push(
+                    "the node failure was skipped, because it needs several nodes that this run has started as \
+                         processes"
+                        .into(),
+                );
             }
             Ok(Done { observations: rows, left_behind: None })
         })
@@ -164,10 +166,14 @@ fn verdict(phase: Phase, tally: &Tally) -> Option<Observation> {
     row.errors = behind.count;
     let name = phase.name();
     row.notes.extend(
-        behind.first.iter().map(|it| format!("{} applications have outdated data after the phase \"{name}\"; {it}", behind.count)),
+        behind
+            .first
+            .iter()
+            .map(|it| format!("{} applications have outdated data after the phase \"{name}\"; {it}", behind.count)),
     );
     let unplanned = reconnects.first.iter().filter(|_| phase != Phase::Loss);
-    row.notes.extend(unplanned.map(|it| format!("{} reconnections; the first happened because {it}", reconnects.count)));
+    row.notes
+        .extend(unplanned.map(|it| format!("{} reconnections; the first happened because {it}", reconnects.count)));
     (!row.values.is_empty() || !row.notes.is_empty()).then_some(row)
 }
 

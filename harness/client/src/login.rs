@@ -131,8 +131,10 @@ impl Login {
         let hint = if password.trim() == password { "" } else { ", which begins or ends with white space" };
         let reason = match refusal {
             Some(status) => {
-                format!("refuses the login of the user {user:?} with status {status}: check the user name and the \
-                     password{hint}")
+                format!(
+                    "refuses the login of the user {user:?} with status {status}: check the user name and the \
+                     password{hint}"
+                )
             }
             None => format!("has no login endpoint under {context:?}: check the context path in the URL"),
         };

@@ -38,7 +38,9 @@ pub struct RaftPort {
 pub fn peer_of(address: &str) -> Result<String> {
     let (ip, port) = address.rsplit_once(':').with_context(|| format!("{address} has no port"))?;
     let port: u16 = port.parse().with_context(|| format!("{address} has no port number"))?;
-    let port = port.checked_sub(PORT_OFFSET).with_context(|| format!("the port of {address} is too low to derive a Raft port from it"))?;
+    let port = port
+        .checked_sub(PORT_OFFSET)
+        .with_context(|| format!("the port of {address} is too low to derive a Raft port from it"))?;
     Ok(format!("{ip}:{port}"))
 }
 
@@ -49,8 +51,8 @@ impl RaftPort {
     /// When the address is invalid.
     pub fn of(address: &str) -> Result<Self> {
         let peer = peer_of(address)?;
-        let endpoint =
-            Endpoint::from_shared(format!("http://{peer}")).with_context(|| format!("{peer} is not a valid address"))?;
+        let endpoint = Endpoint::from_shared(format!("http://{peer}"))
+            .with_context(|| format!("{peer} is not a valid address"))?;
         let channel = endpoint.connect_timeout(ASK_LIMIT).tcp_nodelay(true).connect_lazy();
         Ok(Self { peer, channel })
     }

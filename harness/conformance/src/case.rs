@@ -366,8 +366,15 @@ impl Case {
             let known = [Topology::Standalone, Topology::Cluster3].into_iter().find(|it| it.suffix() == kept.at);
             let judged = known.is_some_and(|it| self.topology.contains(&it) && self.judged(it));
             let is_version = !is_first_generation(&self.since) && GRPC_REFERENCES.contains(&kept.at.as_str());
-            ensure!(judged || is_version, "declares an intentional difference for `{}`, where the case is not compared", kept.at);
-            ensure!(kept.between.is_empty(), "declares an intentional difference `between` members, which is valid only in `cases/cluster`");
+            ensure!(
+                judged || is_version,
+                "declares an intentional difference for `{}`, where the case is not compared",
+                kept.at
+            );
+            ensure!(
+                kept.between.is_empty(),
+                "declares an intentional difference `between` members, which is valid only in `cases/cluster`"
+            );
         }
         self.check_alone()
     }
@@ -382,21 +389,35 @@ impl Case {
             ensure!(!is_described && self.headers.is_empty(), "has both `raw` and parts of a request");
             let pauses = self.raw.iter().filter_map(|step| if let Step::Pause(it) = step { Some(*it) } else { None });
             for pause in pauses {
-                ensure!(pause.is_finite() && (0.0..=60.0).contains(&pause), "pauses for {pause} s, but a pause must be 0 to 60 s");
+                ensure!(
+                    pause.is_finite() && (0.0..=60.0).contains(&pause),
+                    "pauses for {pause} s, but a pause must be 0 to 60 s"
+                );
             }
         }
         ensure!(self.raw_query.is_none() || self.params.is_empty(), "has both `params` and `raw_query`");
         ensure!(self.body.is_none() || !self.form, "has both `form` and `body`");
-        ensure!(self.wait.is_finite() && (0.0..=60.0).contains(&self.wait), "waits for {} s, but `wait` must be 0 to 60 s", self.wait);
+        ensure!(
+            self.wait.is_finite() && (0.0..=60.0).contains(&self.wait),
+            "waits for {} s, but `wait` must be 0 to 60 s",
+            self.wait
+        );
         let deadline = self.deadline.unwrap_or(0.0);
-        ensure!(deadline.is_finite() && (0.0..=60.0).contains(&deadline), "has a deadline of {deadline} s, but `deadline` must be 0 to 60 s");
+        ensure!(
+            deadline.is_finite() && (0.0..=60.0).contains(&deadline),
+            "has a deadline of {deadline} s, but `deadline` must be 0 to 60 s"
+        );
         ensure!(self.unordered.is_none() || self.reason.is_some(), "is `unordered` without a `reason`");
         ensure!(
             self.compare == Compare::All || self.reason.is_some() || self.tags.iter().any(|t| t == "jvm-text"),
             "compares only the status without a `reason` or the tag `jvm-text`"
         );
         for (index, kept) in self.kept.iter().enumerate() {
-            ensure!(kept.says_something(), "does not specify the response that is expected instead ({})", kept.difference);
+            ensure!(
+                kept.says_something(),
+                "does not specify the response that is expected instead ({})",
+                kept.difference
+            );
             let twice = self.kept.iter().skip(index + 1).any(|it| it.at == kept.at);
             ensure!(!twice, "declares two intentional differences for `{}`", kept.at);
         }

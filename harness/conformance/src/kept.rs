@@ -172,11 +172,16 @@ impl Kept {
     pub fn verdict(&self, row: &str, found: Option<&str>, said: Result<(), String>) -> (Outcome, String) {
         match (found, said) {
             (None, _) if self.chance.is_some() => (Outcome::Pass, String::new()),
-            (None, _) => {
-                (Outcome::Fail, format!("the response equals the reference's response, so this listed difference is out of date: {row}"))
-            }
+            (None, _) => (
+                Outcome::Fail,
+                format!(
+                    "the response equals the reference's response, so this listed difference is out of date: {row}"
+                ),
+            ),
             (Some(found), Ok(())) => (Outcome::Kept, format!("{row} ({found})")),
-            (Some(_), Err(text)) => (Outcome::Fail, format!("differs, but not in the listed way: {text} – the list says {row}")),
+            (Some(_), Err(text)) => {
+                (Outcome::Fail, format!("differs, but not in the listed way: {text} – the list says {row}"))
+            }
         }
     }
 }
@@ -211,7 +216,10 @@ mod tests {
     #[test]
     fn a_reference_that_changed_is_told() {
         let said = kept("replace = [[\"old\", \"new\"]]");
-        assert_eq!(said.expected(&answer("x"), str::to_owned), Err("the reference's response does not contain `old`".to_owned()));
+        assert_eq!(
+            said.expected(&answer("x"), str::to_owned),
+            Err("the reference's response does not contain `old`".to_owned())
+        );
     }
 
     #[test]
@@ -220,7 +228,10 @@ mod tests {
         let found = |texts: &[&str]| said.unlike(&texts.iter().map(|it| (*it).to_owned()).collect::<Vec<_>>());
         assert_eq!(found(&["body `` ≠ `y`", "parameters `x` ≠ ``"]), None);
         assert_eq!(found(&["body `` ≠ `y`", "line"]), Some("line".to_owned()));
-        assert_eq!(found(&["body `` ≠ `y`"]), Some("the expected difference `parameters `x`` between members did not occur".to_owned()));
+        assert_eq!(
+            found(&["body `` ≠ `y`"]),
+            Some("the expected difference `parameters `x`` between members did not occur".to_owned())
+        );
         assert!(said.says_something() && !kept("at = \"cluster\"").says_something());
     }
 }

@@ -55,7 +55,8 @@ impl Later {
         let path = folder.join("later.toml");
         let later: Self = read_file(&path)?;
         for pattern in &later.patterns {
-            regex::Regex::new(pattern).with_context(|| format!("{} has the invalid pattern `{pattern}`", path.display()))?;
+            regex::Regex::new(pattern)
+                .with_context(|| format!("{} has the invalid pattern `{pattern}`", path.display()))?;
         }
         Ok(later)
     }

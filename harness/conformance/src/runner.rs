@@ -108,7 +108,8 @@ pub async fn run(
     let reference_topology = reference.and_then(topology);
     for subject in subjects {
         let Some(topology) = topology(subject) else {
-            let reason = format!("the cases need a standalone node or a cluster of three nodes, not {}", subject.nodes.len());
+            let reason =
+                format!("the cases need a standalone node or a cluster of three nodes, not {}", subject.nodes.len());
             out.extend(refused(cases, subject, options, Outcome::Skip, &reason));
             continue;
         };

@@ -137,7 +137,11 @@ async fn silence_is_an_error_and_what_is_kept_must_be_as_said() {
     };
     for (body, outcome, reason) in [
         ("x", Outcome::Kept, "D1: on purpose (body byte"),
-        ("y", Outcome::Fail, "differs, but not in the listed way: body byte 0: `y` ≠ `x` – the list says D1: on purpose"),
+        (
+            "y",
+            Outcome::Fail,
+            "differs, but not in the listed way: body byte 0: `y` ≠ `x` – the list says D1: on purpose",
+        ),
     ] {
         let results = run(&said(body), &[&other], Some(&reference), &Recordings::default(), &options).await;
         let kept = of(&results, "other", "A2");

@@ -155,7 +155,11 @@ pub fn against(new: &Results, old: &Results, tolerance: f64) -> Result<Compariso
 
 fn aligned(new: &Results, old: &Results) -> Result<(), Unaligned> {
     let same = |what: &str, new: &str, old: &str| {
-        if new == old { Ok(()) } else { Err(Unaligned(format!("{what} was `{old}` in the baseline and is `{new}` in the new run"))) }
+        if new == old {
+            Ok(())
+        } else {
+            Err(Unaligned(format!("{what} was `{old}` in the baseline and is `{new}` in the new run")))
+        }
     };
     same("the profile", &new.run.profile, &old.run.profile)?;
     let protocol = |it: &Results| {
@@ -228,9 +232,10 @@ impl Comparison {
 fn compare_ratios(comparison: &mut Comparison, new: &Results, old: &Results, tolerance: f64) {
     for (which, results) in [("new run", new), ("baseline", old)] {
         if !results.run.load.generator_kept_up {
-            comparison.ratios_unjudged =
-                Some(format!("the load generator fell behind in the {which}, so the figures of that run do not describe the \
-                     targets"));
+            comparison.ratios_unjudged = Some(format!(
+                "the load generator fell behind in the {which}, so the figures of that run do not describe the \
+                     targets"
+            ));
             return;
         }
     }

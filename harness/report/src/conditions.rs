@@ -199,7 +199,9 @@ pub(super) fn machine(results: &Results) -> String {
     let share = |it: f64| format::percent((it.clamp(0.0, 1.0) * 1000.0) as u64, 1000);
     let protocol = protocol(results).map(|it| it + " ").unwrap_or_default();
     let foreign = foreign_rows(results).map(|it| it.max).max_by(f64::total_cmp);
-    let foreign = foreign.map(|it| format!(" Other processes took at most {it:.1} % of the CPU time in a measurement round.")).unwrap_or_default();
+    let foreign = foreign
+        .map(|it| format!(" Other processes took at most {it:.1} % of the CPU time in a measurement round."))
+        .unwrap_or_default();
     format!(
         "{protocol}{generator} The machine was {} busy, with {} steal time. The load average was {} before the run \
          and {} after it.{foreign}",

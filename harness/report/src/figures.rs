@@ -120,7 +120,11 @@ impl Standing {
 impl Series {
     fn of(row: &Measurement) -> Self {
         let mut notes = row.notes.clone();
-        notes.extend(row.not_warm.then(|| "not warm: the throughput did not become steady in the warm-up, so there is no ratio".to_owned()));
+        notes.extend(
+            row.not_warm.then(|| {
+                "not warm: the throughput did not become steady in the warm-up, so there is no ratio".to_owned()
+            }),
+        );
         let distribution = match Round::decode(&row.histogram) {
             Ok(distribution) => Some(distribution),
             Err(_) if row.samples == 0 => None,

@@ -74,7 +74,10 @@ mod tests {
     #[test]
     fn known_laws_are_recognised() {
         for (figure, expected) in [
-            (Box::new(|_| 7.0) as Box<dyn Fn(f64) -> f64>, "constant (exponent 0.0; 0.0 to 0.0 between adjacent points)"),
+            (
+                Box::new(|_| 7.0) as Box<dyn Fn(f64) -> f64>,
+                "constant (exponent 0.0; 0.0 to 0.0 between adjacent points)",
+            ),
             (
                 Box::new(|x: f64| 3.0 * x.sqrt()),
                 "grows with the square root (exponent 0.5; 0.5 to 0.5 between adjacent points)",
@@ -90,7 +93,10 @@ mod tests {
     #[test]
     fn a_base_cost_shows_in_the_spread() {
         let text = words(|x| 100.0 + x);
-        assert!(text.starts_with("grows with the square root") && text.ends_with("0.0 to 1.0 between adjacent points)"), "{text}");
+        assert!(
+            text.starts_with("grows with the square root") && text.ends_with("0.0 to 1.0 between adjacent points)"),
+            "{text}"
+        );
     }
 
     #[test]

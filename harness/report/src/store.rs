@@ -27,7 +27,9 @@ pub fn write_results(results: &Results, out: &Path) -> anyhow::Result<PathBuf> {
     results.mask_secrets()?;
     let mut text = serde_json::to_string_pretty(&results).context("cannot encode the results")?;
     text.push('\n');
-    parse(&text).with_context(|| format!("the results for {} could not be read back, so they were not written", path.display()))?;
+    parse(&text).with_context(|| {
+        format!("the results for {} could not be read back, so they were not written", path.display())
+    })?;
     write_atomically(&path, text.as_bytes())?;
     Ok(path)
 }
@@ -38,7 +40,8 @@ pub fn write_results(results: &Results, out: &Path) -> anyhow::Result<PathBuf> {
 /// When the file is missing, is not JSON, or does not match the schema. The message names the file and the problem.
 pub fn load(dir: &Path) -> anyhow::Result<Results> {
     let path = if dir.is_file() { dir.to_path_buf() } else { dir.join(RESULTS_FILE) };
-    let file = tandem_text::open_unpacked(&path).with_context(|| format!("cannot open the results {}", path.display()))?;
+    let file =
+        tandem_text::open_unpacked(&path).with_context(|| format!("cannot open the results {}", path.display()))?;
     let text = read_text(file).with_context(|| format!("cannot read {}", path.display()))?;
     let mut results = parse(&text).with_context(|| format!("{} is not a valid results file", path.display()))?;
     results.faults.iter_mut().for_each(Fault::withdraw_early_failure);

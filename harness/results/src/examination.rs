@@ -41,7 +41,9 @@ impl Examination {
     pub fn gaps(&self) -> Vec<String> {
         match (self.examined, self.unknown.as_slice()) {
             (0, []) if self.exempt.is_empty() => vec!["there was nothing to examine".to_owned()],
-            (0, []) => vec![format!("nothing was examined, because everything was exempt ({})", self.exemptions().join("; "))],
+            (0, []) => {
+                vec![format!("nothing was examined, because everything was exempt ({})", self.exemptions().join("; "))]
+            }
             (_, unknown) => unknown.to_vec(),
         }
     }
@@ -61,7 +63,10 @@ mod tests {
         let mut examination = Examination::default();
         assert_eq!(examination.outcome(0), Outcome::Error);
         examination.exempt(2, "their node was away");
-        assert_eq!(examination.gaps(), ["nothing was examined, because everything was exempt (2: their node was away)"]);
+        assert_eq!(
+            examination.gaps(),
+            ["nothing was examined, because everything was exempt (2: their node was away)"]
+        );
         examination.examine(1);
         assert_eq!((examination.outcome(0), examination.outcome(1)), (Outcome::Pass, Outcome::Fail));
         examination.unknown.push("node 1 did not answer".to_owned());

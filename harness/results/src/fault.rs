@@ -89,7 +89,8 @@ impl Fault {
             return;
         }
         let watched_s = watched_ms / 1000.0;
-        let reason = format!("the run ended {watched_s:.0} s after the fault, but a product may take {deadline_s} s to recover");
+        let reason =
+            format!("the run ended {watched_s:.0} s after the fault, but a product may take {deadline_s} s to recover");
         let is_about_instances = |check: &&mut FaultCheck| CHECKS_OF_INSTANCES.contains(&check.check.as_str());
         for check in self.checks.iter_mut().filter(is_about_instances).filter(|check| check.outcome == Outcome::Fail) {
             check.outcome = Outcome::Error;
@@ -107,7 +108,12 @@ pub fn unseen_bugs(faults: &[Fault], scenario: &str) -> Option<String> {
     let mut runs = faults.iter().filter(|it| it.scenario == scenario).peekable();
     let issues: Vec<_> = runs.peek()?.issues.iter().map(|it| format!("#{it}")).collect();
     let is_clean = |it: &Fault| it.outcome == Outcome::Pass && it.checks.iter().all(|it| it.outcome == Outcome::Pass);
-    let says = || format!("this scenario targets the Nacos issues {}, which did not occur on any target in this run", issues.join(", "));
+    let says = || {
+        format!(
+            "this scenario targets the Nacos issues {}, which did not occur on any target in this run",
+            issues.join(", ")
+        )
+    };
     (!issues.is_empty() && runs.all(is_clean)).then(says)
 }
 

@@ -1,7 +1,7 @@
 //! Gives the results of earlier releases the present wording, where reports match a stored text or would repeat it.
 
-use crate::experiments::burst;
 use crate::Results;
+use crate::experiments::burst;
 
 impl Results {
     /// Updates the texts that an earlier release has stored. Later results stay as they are.

@@ -184,7 +184,10 @@ impl Round {
     /// When the text is not such a histogram, or when the histogram is empty.
     pub fn decode(encoded: &str) -> Result<Self> {
         let length = encoded.len();
-        ensure!(length <= ENCODED_BYTES_MAX, "the histogram has {length} bytes, which is more than the harness ever writes");
+        ensure!(
+            length <= ENCODED_BYTES_MAX,
+            "the histogram has {length} bytes, which is more than the harness ever writes"
+        );
         let bytes = STANDARD.decode(encoded.trim()).context("the histogram is not base64")?;
         let mut histogram: Histogram<u64> = Deserializer::new()
             .deserialize(&mut bytes.as_slice())

@@ -96,8 +96,10 @@ impl AccessArgs {
         let options = self.options(targets)?;
         for target in targets {
             if let Some(sign) = sign_of_use(target, &options).await? {
-                eprintln!("{sign}, so --max-rate is {GENTLE_RATE} requests per second. Add --full-speed to remove this \
-                     limit.");
+                eprintln!(
+                    "{sign}, so --max-rate is {GENTLE_RATE} requests per second. Add --full-speed to remove this \
+                     limit."
+                );
                 self.max_rate = Some(GENTLE_RATE);
                 break;
             }

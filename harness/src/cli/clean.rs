@@ -34,7 +34,10 @@ pub(super) struct CleanArgs {
 }
 
 pub(super) async fn run(args: CleanArgs) -> Result<ExitCode> {
-    let urls = args.target.urls().with_context(|| format!("{} is not a running cluster; specify the cluster's URL", args.target))?;
+    let urls = args
+        .target
+        .urls()
+        .with_context(|| format!("{} is not a running cluster; specify the cluster's URL", args.target))?;
     let options = args.access.options(std::slice::from_ref(&args.target))?;
     let nodes = remote::reach(urls, &options).await?;
     let node = nodes.first().context("the cluster has no nodes")?;
@@ -54,7 +57,8 @@ pub(super) async fn run(args: CleanArgs) -> Result<ExitCode> {
 
 /// What was removed, and what remains.
 pub(super) fn sentence(swept: &Swept) -> String {
-    let removed = format!("removed {} services, configurations and namespaces that the harness had created", swept.removed);
+    let removed =
+        format!("removed {} services, configurations and namespaces that the harness had created", swept.removed);
     if swept.left.is_empty() {
         return removed;
     }

@@ -107,8 +107,10 @@ pub fn subjects(targets: &[TargetSpec]) -> Result<Vec<Kind>> {
                 bail!("leave out the suffix of `{target}`, because the cases choose their own protocols and settings")
             }
             [group] if group.count == 1 => Ok(group.kind.clone()),
-            _ => bail!("the recorded cases need one kind of server, such as `tandem`, and not `{target}`; use --topology \
-                 cluster to start three nodes"),
+            _ => bail!(
+                "the recorded cases need one kind of server, such as `tandem`, and not `{target}`; use --topology \
+                 cluster to start three nodes"
+            ),
         })
         .collect()
 }

@@ -104,7 +104,10 @@ impl FaultArgs {
         }
         if let Some(duration) = self.duration {
             let elastic = scenarios.iter().any(Scenario::is_elastic);
-            ensure!(elastic, "--duration applies only to scenarios with a random phase, and no selected scenario has such a phase");
+            ensure!(
+                elastic,
+                "--duration applies only to scenarios with a random phase, and no selected scenario has such a phase"
+            );
             scenarios = scenarios.into_iter().map(|it| it.lasting(duration)).collect();
         }
         if targets.is_empty() {
@@ -121,8 +124,10 @@ pub(super) async fn run(mut args: FaultArgs) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     if scenarios.is_empty() {
-        bail!("no scenario was specified; specify a scenario name, a scenario file or --all (--list shows the built-in \
-             scenarios)");
+        bail!(
+            "no scenario was specified; specify a scenario name, a scenario file or --all (--list shows the built-in \
+             scenarios)"
+        );
     }
     for scenario in &scenarios {
         for target in &targets {
@@ -136,7 +141,9 @@ pub(super) async fn run(mut args: FaultArgs) -> Result<ExitCode> {
     }
     let foreign = targets.iter().find(|it| !it.is_of_processes());
     let missing = match foreign {
-        Some(target) => Err(format!("the nodes of {target} are not local processes, so the harness does not control their network")),
+        Some(target) => {
+            Err(format!("the nodes of {target} are not local processes, so the harness does not control their network"))
+        }
         None => network::check(),
     };
     match missing {

@@ -81,7 +81,10 @@ fn histories(of: &Path) -> Result<Vec<PathBuf>> {
     files.retain(|it| it.extension().is_some_and(|it| it == "jsonl"));
     files.sort();
     if files.is_empty() {
-        bail!("there is no history file (*.jsonl) in {}; specify the results directory of a `tandem fault` run", folder.display());
+        bail!(
+            "there is no history file (*.jsonl) in {}; specify the results directory of a `tandem fault` run",
+            folder.display()
+        );
     }
     Ok(files)
 }

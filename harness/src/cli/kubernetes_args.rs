@@ -63,9 +63,9 @@ fn context(text: &str) -> Result<String, String> {
 pub(super) fn image(text: &str) -> Result<String, String> {
     match format!("docker:{text}").parse() {
         Ok(Kind::Docker(image)) if image.len() <= NAME_BYTES_MAX => Ok(image),
-        _ => {
-            Err(format!("expected an image name such as registry.example.com/name:tag, of at most {NAME_BYTES_MAX} bytes"))
-        }
+        _ => Err(format!(
+            "expected an image name such as registry.example.com/name:tag, of at most {NAME_BYTES_MAX} bytes"
+        )),
     }
 }
 

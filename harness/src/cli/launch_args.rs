@@ -158,7 +158,11 @@ pub(super) fn check_auth_and_setup(targets: &[TargetSpec], auth: bool, has_setup
         eprintln!("--auth does not apply to {}", running.join(", "));
     }
     for target in targets.iter().filter(|_| has_setup) {
-        ensure!(target.urls().is_none(), "--setup cannot give {} a database, because it is already running", target.shown());
+        ensure!(
+            target.urls().is_none(),
+            "--setup cannot give {} a database, because it is already running",
+            target.shown()
+        );
         ensure!(!target.has_rnacos(), "--setup cannot give {} a database, because r-nacos uses none", target.shown());
     }
     Ok(())

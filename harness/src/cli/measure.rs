@@ -188,7 +188,10 @@ impl Measuring {
                 continue;
             }
             let is_old = target.node_kinds().any(Kind::is_nacos_1);
-            ensure!(asked.is_none() || !is_old, "{target} contains Nacos 1.x, which does not support gRPC; use --protocol v1");
+            ensure!(
+                asked.is_none() || !is_old,
+                "{target} contains Nacos 1.x, which does not support gRPC; use --protocol v1"
+            );
             if asked.is_none() {
                 protocol = Protocol::V1;
             }

@@ -99,7 +99,10 @@ impl RehearseArgs {
 
 pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
     let target: TargetSpec = format!("3xnacos@{}", args.nacos).parse()?;
-    ensure!(nacos2::is_cluster(&target), "this command supports only Nacos 2.x and 3.x; for Nacos 1.4, see docs/move-from-nacos.md");
+    ensure!(
+        nacos2::is_cluster(&target),
+        "this command supports only Nacos 2.x and 3.x; for Nacos 1.4, see docs/move-from-nacos.md"
+    );
     let (mut settings, refusal) = tokio::task::block_in_place(|| args.settings())?;
     if let Some(refusal) = refusal {
         say!("{refusal}\n\nFAIL: no Tandem node can start with these settings.");
@@ -116,8 +119,9 @@ pub(super) async fn run(args: RehearseArgs) -> Result<ExitCode> {
     let scenario = Scenario::read(&compat::folder(None)?.join(SCENARIO), &args.settings)?.strictly();
     scenario.check_node_numbers(target.node_count())?;
     check_versions(&target, &options).await?;
-    network::check()
-        .map_err(|why| anyhow!("the rehearsal needs an isolated network, so that its nodes cannot reach your hosts: {why}"))?;
+    network::check().map_err(|why| {
+        anyhow!("the rehearsal needs an isolated network, so that its nodes cannot reach your hosts: {why}")
+    })?;
     say!("{ISOLATION}");
     if !left_out.is_empty() {
         say!("These settings are not copied and not tested: {}", left_out.join(", "));

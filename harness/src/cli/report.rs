@@ -53,7 +53,10 @@ pub(super) fn run(args: &Args) -> anyhow::Result<ExitCode> {
         let results: Vec<Results> = runs.into_iter().map(|it| it.results).collect();
         for run in results.iter().filter(|_| !args.force) {
             if let Some(reason) = report::objections(run).first() {
-                anyhow::bail!("nothing was published, because of the run {}: {reason} Add --force to publish it anyway", run.run.id);
+                anyhow::bail!(
+                    "nothing was published, because of the run {}: {reason} Add --force to publish it anyway",
+                    run.run.id
+                );
             }
         }
         let published = report::publish(&results, site)?;

@@ -80,11 +80,16 @@ fn topic() -> impl clap::builder::TypedValueParser<Value = Topic> {
 impl VerifyArgs {
     fn clusters(&self) -> Result<Vec<Vec<Node>>> {
         let mut access = self.login.options(&self.targets)?;
-        ensure!(!matches!(self.protocol, Some(ProtocolName::V2 | ProtocolName::V3)), "verify supports only --protocol v1 and --protocol grpc");
+        ensure!(
+            !matches!(self.protocol, Some(ProtocolName::V2 | ProtocolName::V3)),
+            "verify supports only --protocol v1 and --protocol grpc"
+        );
         (access.rate_max, access.protocol) = (Some(self.max_rate), self.protocol.map_or(access.protocol, Into::into));
         let mut clusters = Vec::new();
         for target in &self.targets {
-            let urls = target.urls().with_context(|| format!("{target} is not a running cluster; specify the URLs of its nodes"))?;
+            let urls = target
+                .urls()
+                .with_context(|| format!("{target} is not a running cluster; specify the URLs of its nodes"))?;
             if let Some(password) = std::env::var(SECOND_PASSWORD_VARIABLE).ok().filter(|_| !clusters.is_empty()) {
                 let all = access.credentials.iter_mut().chain(access.credentials_by_host.values_mut());
                 all.for_each(|it| it.password.clone_from(&password));
@@ -162,7 +167,8 @@ fn verdict(found: &Verification) -> String {
         (Outcome::Fail, 1, _) => "Different: 1 item.".to_owned(),
         (Outcome::Fail, count @ ..=SHOWN_MAX, _) => format!("Different: {count} items."),
         (Outcome::Fail, count, _) => format!("Different: {count} items. The first {SHOWN_MAX} are shown above."),
-        _ => "No verdict: no difference was found, but some data could not be read. Use --skip to exclude that data.".to_owned(),
+        _ => "No verdict: no difference was found, but some data could not be read. Use --skip to exclude that data."
+            .to_owned(),
     }
 }
 

@@ -23,8 +23,7 @@ use crate::run::{Record, Run};
 /// hangs during its start.
 const READY_LIMIT: Duration = Duration::from_secs(150);
 
-const NO_DATABASE: &str =
-    "the nodes must share a database, and the harness provides a database only if every target is a cluster that \
+const NO_DATABASE: &str = "the nodes must share a database, and the harness provides a database only if every target is a cluster that \
      contains Nacos 2.x or 3.x";
 
 /// A target and its running cluster, if there is one.
@@ -275,14 +274,16 @@ pub(super) async fn at_running(
 
 /// The reason to refuse scenarios over a protocol, if any.
 pub(crate) fn protocol_refusal(protocol: Protocol) -> Option<&'static str> {
-    matches!(protocol, Protocol::V2 | Protocol::V3).then_some("fault scenarios support only --protocol grpc and --protocol v1")
+    matches!(protocol, Protocol::V2 | Protocol::V3)
+        .then_some("fault scenarios support only --protocol grpc and --protocol v1")
 }
 
 /// The reason to refuse scenarios with these options, if any.
 pub(crate) fn access_refusal(access: &AccessOptions) -> Option<&'static str> {
-    (access.namespace.is_some() || access.rate_max.is_some())
-        .then_some("fault scenarios do not support --namespace or --max-rate; add --full-speed to run them on a cluster that \
-             is in use")
+    (access.namespace.is_some() || access.rate_max.is_some()).then_some(
+        "fault scenarios do not support --namespace or --max-rate; add --full-speed to run them on a cluster that \
+             is in use",
+    )
 }
 
 /// Why a scenario cannot run at a cluster, if so.
@@ -356,7 +357,8 @@ async fn usable(
             cluster.wait_for_peer_data(progress).await;
             return Ok(());
         }
-        progress.line(&format!("Restarting {}, because its members have changed or it is no longer ready", seat.target));
+        progress
+            .line(&format!("Restarting {}, because its members have changed or it is no longer ready", seat.target));
     }
     if let Some(cluster) = seat.cluster.take() {
         parts.shut_down(cluster, None).await?;

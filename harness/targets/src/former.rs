@@ -53,8 +53,10 @@ impl Source {
             if git(&repository, &["rev-parse", "--is-shallow-repository"])? == "true" {
                 bail!("{place} is a shallow clone without the commit {commit}; run `git fetch --unshallow`");
             }
-            bail!("{place} has no commit {commit}, or several commits begin with it; `git log --oneline` lists the \
-                 commits");
+            bail!(
+                "{place} has no commit {commit}, or several commits begin with it; `git log --oneline` lists the \
+                 commits"
+            );
         };
         let manifest = git(&repository, &["show", &format!("{id}:server/Cargo.toml")]).unwrap_or_default();
         ensure!(manifest.contains(&format!("name = \"{PROGRAM}\"")), "the commit {commit} of {place} has no {PROGRAM}");

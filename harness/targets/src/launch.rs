@@ -58,7 +58,10 @@ async fn launch_once(spec: &TargetSpec, options: &LaunchOptions) -> anyhow::Resu
     let mut options = options.for_target(spec);
     let is_nacos_2 = nacos2::is_meant(spec, &options);
     if has_setup && options.with_mariadb {
-        ensure!(spec.is_of_processes(), "--setup cannot be applied to {spec}, because a container uses the time zone of its image");
+        ensure!(
+            spec.is_of_processes(),
+            "--setup cannot be applied to {spec}, because a container uses the time zone of its image"
+        );
     }
     if is_nacos_2 || has_setup && options.with_mariadb {
         // The tables come from the jars, and only a process takes the time zone.

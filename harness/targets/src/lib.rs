@@ -285,7 +285,9 @@ impl Cluster {
     /// # Errors
     /// When the cluster was not launched with [`LaunchOptions::record`].
     pub fn recorder(&self) -> anyhow::Result<&Recorder> {
-        self.recorder.as_ref().with_context(|| format!("the traffic between the members of {} is not being recorded", self.target))
+        self.recorder
+            .as_ref()
+            .with_context(|| format!("the traffic between the members of {} is not being recorded", self.target))
     }
 
     /// The network between the nodes, if the cluster has its own ([`Network::Own`]).

@@ -202,5 +202,7 @@ fn mysqld() -> Result<PathBuf> {
 
 pub(crate) fn program(name: &str) -> Result<PathBuf> {
     let found = FOLDERS.iter().map(|folder| Path::new(folder).join(name)).find(|path| path.exists());
-    found.with_context(|| format!("{name} was not found on this machine; install MariaDB (on Debian, the package mariadb-server)"))
+    found.with_context(|| {
+        format!("{name} was not found on this machine; install MariaDB (on Debian, the package mariadb-server)")
+    })
 }

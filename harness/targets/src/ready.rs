@@ -295,9 +295,10 @@ pub(super) async fn send(node: &Node, path: &str) -> Result<(u16, String), Clien
 fn json_in(answer: (u16, String), node: &Node, path: &str) -> Result<Value, String> {
     match answer {
         (200, body) => serde_json::from_str(&body).map_err(|_| format!("{path} does not respond with JSON")),
-        (404, _) if node.kind == NodeKind::Url => {
-            Err(format!("{}{path} responds with 404; check the context path in the URL, which is usually /nacos", node.context_path))
-        }
+        (404, _) if node.kind == NodeKind::Url => Err(format!(
+            "{}{path} responds with 404; check the context path in the URL, which is usually /nacos",
+            node.context_path
+        )),
         (status, _) => Err(format!("{path} responds with {status}")),
     }
 }

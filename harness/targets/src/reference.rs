@@ -158,7 +158,8 @@ impl Artifact {
         guard.dir(fresh.path());
         std::fs::write(fresh.path().join("pom.xml"), self.pom).context("cannot write the POM")?;
         let lib = fresh.path().join("lib");
-        progress.line(&format!("downloading Nacos {} ({}) with Maven (needed only once)", self.version, self.coordinates));
+        progress
+            .line(&format!("downloading Nacos {} ({}) with Maven (needed only once)", self.version, self.coordinates));
         self.run_maven(fresh.path(), &lib, guard, progress)?;
         remove_strays(&lib)?;
         self.verify(&lib)?;

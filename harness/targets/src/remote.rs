@@ -89,17 +89,19 @@ pub(crate) async fn greet(node: &mut Node) -> Result<Value> {
 async fn state(node: &Node) -> Result<Value> {
     let client = node.client();
     for path in STATES {
-        let state =
-            match client.send_within(&Call::get(&node.context_path, path, &[])?.with_any_status(), CALL_LIMIT).await {
-                Ok(reply) => reply.json().unwrap_or_default(),
-                Err(error @ (ClientError::Denied { .. } | ClientError::Timeout { .. })) => return Err(error.into()),
-                Err(ClientError::Broken { .. }) if speaks_http2(&node.address).await => bail!(
-                    "{} accepts only HTTP/2, so this may be the gRPC port; specify the HTTP port, which is usually 1000 \
+        let state = match client
+            .send_within(&Call::get(&node.context_path, path, &[])?.with_any_status(), CALL_LIMIT)
+            .await
+        {
+            Ok(reply) => reply.json().unwrap_or_default(),
+            Err(error @ (ClientError::Denied { .. } | ClientError::Timeout { .. })) => return Err(error.into()),
+            Err(ClientError::Broken { .. }) if speaks_http2(&node.address).await => bail!(
+                "{} accepts only HTTP/2, so this may be the gRPC port; specify the HTTP port, which is usually 1000 \
                      lower (8848 instead of 9848)",
-                    node.address
-                ),
-                Err(_) => break,
-            };
+                node.address
+            ),
+            Err(_) => break,
+        };
         if let Some(state) = [&state, &state["data"]].into_iter().find(|it| it["version"].is_string()) {
             return Ok(state.clone());
         }

@@ -64,7 +64,8 @@ impl FromStr for Setup {
     fn from_str(text: &str) -> Result<Self> {
         let mut setup = Self::default();
         for choice in text.split(',') {
-            let (key, value) = choice.split_once('=').with_context(|| format!("{choice:?} is not of the form OPTION=VALUE"))?;
+            let (key, value) =
+                choice.split_once('=').with_context(|| format!("{choice:?} is not of the form OPTION=VALUE"))?;
             match key.trim() {
                 "jvm-zone" => setup.jvm_zone = zone(value)?,
                 "database-zone" => setup.database_zone = offset(value)?,
@@ -76,7 +77,10 @@ impl FromStr for Setup {
                 }
                 "schema" => {
                     let is_known = Artifact::of(value).is_some() && !is_first_generation(value);
-                    ensure!(is_known, "the schema must be a supported Nacos version from 2.0 on, such as 2.3.2, not {value:?}");
+                    ensure!(
+                        is_known,
+                        "the schema must be a supported Nacos version from 2.0 on, such as 2.3.2, not {value:?}"
+                    );
                     setup.schema = Some(value.to_owned());
                 }
                 _ => bail!("there is no option {key:?}{}", typos::hint(key, CHOICES.into_iter())),

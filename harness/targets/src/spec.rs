@@ -121,7 +121,9 @@ pub enum SpecError {
     )]
     Suffix(String),
     /// Something before a `=` that is no name.
-    #[error("{0:?} is not a valid name; use 1 to {NAME_CHARS_MAX} letters, digits, spaces, dots, hyphens or underscores")]
+    #[error(
+        "{0:?} is not a valid name; use 1 to {NAME_CHARS_MAX} letters, digits, spaces, dots, hyphens or underscores"
+    )]
     Name(String),
     /// A name for what may be a reference, or the name of a kind for something else.
     #[error(
@@ -222,9 +224,9 @@ impl TargetSpec {
     pub fn check_members(&self) -> Result<(), String> {
         let (apart, official): (Vec<_>, Vec<_>) = self.node_kinds().partition(|kind| matches!(kind, Kind::Rnacos(_)));
         match (apart.first(), official.first()) {
-            (Some(apart), Some(official)) => {
-                Err(format!("{apart} cannot form a cluster with {official}, because its members use a different protocol"))
-            }
+            (Some(apart), Some(official)) => Err(format!(
+                "{apart} cannot form a cluster with {official}, because its members use a different protocol"
+            )),
             _ => Ok(()),
         }
     }

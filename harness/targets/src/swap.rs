@@ -80,7 +80,8 @@ impl Cluster {
             }
             Successor::Returning => {
                 self.stop_node(i).await?;
-                let position = self.retired_official(i).context("no Nacos node has had this position in the member list")?;
+                let position =
+                    self.retired_official(i).context("no Nacos node has had this position in the member list")?;
                 let Retired { node, mut runtime, .. } = self.retired.remove(position);
                 runtime.start().await?;
                 (node, runtime)
@@ -115,7 +116,9 @@ impl Cluster {
         let command = launcher.command(&seat, options, self)?;
         let mut findings = check(&command, guard).await?;
         if let Some(line) = advice(&findings) {
-            options.progress.line(&format!("{}: adding {line} to node {i}, as tandem-server check advises", self.target));
+            options
+                .progress
+                .line(&format!("{}: adding {line} to node {i}, as tandem-server check advises", self.target));
             let file = OpenOptions::new().append(true).open(seat.home.join("conf/application.properties"));
             file.and_then(|mut it| writeln!(it, "{line}")).context("cannot add the setting")?;
             self.findings.lock().lines.insert(line.to_owned());
@@ -125,7 +128,10 @@ impl Cluster {
             .lock()
             .warnings
             .extend(findings.lines().filter(|it| it.starts_with("warning:")).map(str::to_owned));
-        ensure!(findings.ends_with(CAN_JOIN), "tandem-server check does not confirm that node {i} can join:\n{findings}");
+        ensure!(
+            findings.ends_with(CAN_JOIN),
+            "tandem-server check does not confirm that node {i} can join:\n{findings}"
+        );
         Ok(Successor::Checked(Box::new((launcher.describe(&seat, options)?, command))))
     }
 }

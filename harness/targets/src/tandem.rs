@@ -141,12 +141,14 @@ pub(super) fn checkout() -> Option<PathBuf> {
 
 fn beside_own() -> anyhow::Result<PathBuf> {
     let own = std::env::current_exe().context("cannot find the running executable")?;
-    own.ancestors()
-        .skip(1)
-        .take(2)
-        .map(|dir| dir.join(PROGRAM))
-        .find(|candidate| candidate.is_file())
-        .with_context(|| format!("there is no {PROGRAM} in the same directory as {}; set {PROGRAM_VARIABLE} to its path", own.display()))
+    own.ancestors().skip(1).take(2).map(|dir| dir.join(PROGRAM)).find(|candidate| candidate.is_file()).with_context(
+        || {
+            format!(
+                "there is no {PROGRAM} in the same directory as {}; set {PROGRAM_VARIABLE} to its path",
+                own.display()
+            )
+        },
+    )
 }
 
 fn build_once(workspace: &Path, guard: &Guard, progress: &dyn Progress) -> anyhow::Result<PathBuf> {

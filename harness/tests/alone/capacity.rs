@@ -35,8 +35,5 @@ fn a_few_hundred_live_instances_hold() {
 #[test]
 fn a_size_beyond_the_limit_of_open_files_is_not_tried() {
     let (code, said, _) = capacity("tandem --instances 2000 --per-connection 2");
-    assert!(
-        code == Some(2) && said.contains("1000 connections exceed the limit of 1000 open files"),
-        "{said}"
-    );
+    assert!(code == Some(2) && said.contains("1000 connections exceed the limit of 1000 open files"), "{said}");
 }

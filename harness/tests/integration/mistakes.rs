@@ -51,7 +51,8 @@ async fn https_on_a_plain_port_suggests_http() {
 async fn the_url_of_the_console_has_a_wrong_context_path() {
     let server = server().await;
     let url = format!("http://{}/nacos", server.nodes[0].address);
-    let advice = format!("the context path /nacos/index.html is wrong, because index.html is a page of the console; use {url}");
+    let advice =
+        format!("the context path /nacos/index.html is wrong, because index.html is a page of the console; use {url}");
     assert_every_command_advises(&format!("{url}/index.html"), &advice).await;
 }
 

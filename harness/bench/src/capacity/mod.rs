@@ -384,7 +384,9 @@ mod tests {
         let late = Obstacle { says: "it sent heartbeats 90 ms late at p99".to_owned(), is_generator: true };
         let mut search = Search::from(1000);
         search.tried(1000, true);
-        assert!(ending(search, None).starts_with("the search reached its time limit, so the capacity is a lower bound"));
+        assert!(
+            ending(search, None).starts_with("the search reached its time limit, so the capacity is a lower bound")
+        );
         search.tried(1050, false);
         assert_eq!(ending(search, Some(&(1050, slow))), "ended at 1050 instances: heartbeats took 200 ms at p99");
         let says = ending(search, Some(&(1050, late)));

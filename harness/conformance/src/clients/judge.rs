@@ -166,7 +166,8 @@ fn reported(visit: &Visit, reference: Option<&Line>, line: &Line) -> (Outcome, S
         && line.ok
         && let Err(why) = &visit.control
     {
-        let reason = format!("the result proves nothing, because an instance without heartbeats was not removed either ({why})");
+        let reason =
+            format!("the result proves nothing, because an instance without heartbeats was not removed either ({why})");
         return (Outcome::Error, reason);
     }
     let differs = reference.filter(|it| it.skip.is_none()).and_then(|it| difference("", &it.saw, &line.saw));
@@ -178,7 +179,8 @@ fn reported(visit: &Visit, reference: Option<&Line>, line: &Line) -> (Outcome, S
         }
         (false, _, _) => {
             let saw = if line.saw.is_null() { String::new() } else { format!("; saw {}", cut(&line.saw.to_string())) };
-            let detail = if line.detail.is_empty() { "the result is not what the script expects" } else { &line.detail };
+            let detail =
+                if line.detail.is_empty() { "the result is not what the script expects" } else { &line.detail };
             (Outcome::Fail, format!("{}{saw}", cut(detail)))
         }
     }
@@ -204,7 +206,8 @@ fn acks(visit: &Visit) -> (Outcome, String) {
         Ok(Acks { sent, .. }) if *sent <= 0 => (Outcome::Fail, "the server reports that it sent no push".to_owned()),
         Ok(Acks { sent, acknowledged }) if acknowledged < sent => {
             let missing = sent - acknowledged;
-            let reason = format!("{missing} of {sent} pushes to the concurrently running programs were not acknowledged");
+            let reason =
+                format!("{missing} of {sent} pushes to the concurrently running programs were not acknowledged");
             (Outcome::Fail, reason)
         }
         Ok(_) => pass(),

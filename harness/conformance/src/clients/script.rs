@@ -35,7 +35,10 @@ pub(crate) const STEPS: [Step; 21] = [
     step("deregister", "deregister one instance"),
     step("gone", "receive a notification that only the other instance is left"),
     step("leave", "unsubscribe, and deregister the other instance"),
-    step("large", "register an instance with 100 KB of metadata on a node that is not its owner, and list it on every node"),
+    step(
+        "large",
+        "register an instance with 100 KB of metadata on a node that is not its owner, and list it on every node",
+    ),
     step("config-publish", "publish a configuration"),
     step("config-read", "read the configuration on the other node"),
     step("config-listen", "receive a notification with its new content on the other node"),

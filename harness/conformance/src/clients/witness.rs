@@ -107,6 +107,7 @@ pub(super) async fn count(node: &Node, namespace: &str, group: &str, service: &s
     let query = [("namespaceId", namespace), ("groupName", group), ("serviceName", service)];
     let call = Call::get(&node.context_path, "/v1/ns/instance/list", &query).map_err(|it| it.to_string())?;
     let reply = node.client().send(&call).await.map_err(|it| it.to_string())?;
-    let listed: Hosts = serde_json::from_slice(&reply.body).map_err(|_| format!("{} did not return an instance list", node.address))?;
+    let listed: Hosts =
+        serde_json::from_slice(&reply.body).map_err(|_| format!("{} did not return an instance list", node.address))?;
     Ok(listed.hosts.len())
 }

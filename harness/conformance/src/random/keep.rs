@@ -116,7 +116,9 @@ pub(crate) fn cases(shrunk: &Shrunk, origin: Origin) -> String {
 /// When the file was not written by [`write()`], a case gets no answer, or a file cannot be written.
 pub async fn keep(file: &Path, reference: &Cluster, version: &str, compat: &Path) -> Result<usize> {
     let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let Some(cases) = text.strip_prefix(head()) else { bail!("{} is not a case file from `tandem conform random`", file.display()) };
+    let Some(cases) = text.strip_prefix(head()) else {
+        bail!("{} is not a case file from `tandem conform random`", file.display())
+    };
     let alone = tempfile::tempdir().context("cannot create a directory")?;
     std::fs::write(alone.path().join("one.toml"), &text).context("cannot write the cases")?;
     let set = CaseSet::load(alone.path())?;

@@ -111,7 +111,11 @@ pub async fn check(subject: &Cluster) -> Result<()> {
 /// When a server does not answer or its switches cannot be put back.
 pub async fn run(reference: &Cluster, subject: &Cluster, options: &Options) -> Result<Random> {
     for cluster in [reference, subject] {
-        ensure!(cluster.nodes.len() == 1, "generated sequences need a single server, but {} has several nodes", cluster.target);
+        ensure!(
+            cluster.nodes.len() == 1,
+            "generated sequences need a single server, but {} has several nodes",
+            cluster.target
+        );
     }
     let began = Instant::now();
     let fixture = Fixture::open().await.context("cannot open a port for health checks")?;

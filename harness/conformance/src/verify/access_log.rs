@@ -134,8 +134,11 @@ impl AccessLog {
     /// What the log has, and what is not sent.
     pub(crate) fn notes(&self) -> Vec<String> {
         let Self { lines, unreadable, beyond_limits, .. } = self;
-        let beyond =
-            if *beyond_limits > 0 { format!(", {beyond_limits} reads skipped because of the limits") } else { String::new() };
+        let beyond = if *beyond_limits > 0 {
+            format!(", {beyond_limits} reads skipped because of the limits")
+        } else {
+            String::new()
+        };
         let summary = format!(
             "Access log: {lines} lines, {} distinct reads, {unreadable} unreadable lines{beyond}",
             self.reads.len()

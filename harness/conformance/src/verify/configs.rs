@@ -98,7 +98,9 @@ impl Reader {
             (200, _) if is_grpc => Ok(Some(Served::of_fields(&json))),
             (200, _) if !is_of_v3 => Ok(Some(Served::of_headers(reply))),
             (404, _) if !is_of_v3 => Ok(None),
-            (status, _) => bail!("reading {key} returns status {status}: {}", excerpt(&String::from_utf8_lossy(&reply.body))),
+            (status, _) => {
+                bail!("reading {key} returns status {status}: {}", excerpt(&String::from_utf8_lossy(&reply.body)))
+            }
         }
     }
 
@@ -179,7 +181,10 @@ impl Reader {
             if let Some(address) = addresses.split(',').find_map(|it| it.trim().parse::<IpAddr>().ok()) {
                 let got = self.served_to(key, address).await?.map(|it| it.content);
                 if got.as_deref() != Some(content.as_bytes()) {
-                    value += &format!(", but these clients receive {}", got.map_or("nothing".to_owned(), |it| self.describe(&it)));
+                    value += &format!(
+                        ", but these clients receive {}",
+                        got.map_or("nothing".to_owned(), |it| self.describe(&it))
+                    );
                 }
             }
             reading.add(Kind::GrayRelease, format_args!("beta of {key}"), value);

@@ -80,13 +80,12 @@ impl Difference {
             ),
             None if row.value.is_none() => {
                 "The database row no longer exists: the database was restored or edited, or the node has missed a \
-                 deletion. Restart the node.".to_owned()
-            }
-            None => {
-                "The node has missed a change, or the database was restored or edited. Publish the configuration \
-                 again, or restart the node."
+                 deletion. Restart the node."
                     .to_owned()
             }
+            None => "The node has missed a change, or the database was restored or edited. Publish the configuration \
+                 again, or restart the node."
+                .to_owned(),
         };
         let since = row.modified_ms.filter(|_| back_ms.is_none()).and_then(|ms| Timestamp::from_second(ms / 1000).ok());
         let cause = (!stored.keys().all(is_apart)).then_some(cause);
@@ -174,7 +173,9 @@ fn between_clusters(kind: Kind) -> &'static str {
         Kind::User | Kind::Role | Kind::Permission => {
             "`tandem-server migrate` cannot copy users, roles and permissions. Create them again."
         }
-        Kind::Switch | Kind::Availability => "An operator has set this in only one cluster. Set it in the other cluster too.",
+        Kind::Switch | Kind::Availability => {
+            "An operator has set this in only one cluster. Set it in the other cluster too."
+        }
         Kind::Request => within_cluster(kind),
         _ => "The item was not copied, or has changed since the copy. Run `tandem-server migrate` again.",
     }

@@ -216,7 +216,11 @@ impl Comparison<'_> {
     fn without_api(&self, reader: &Reader) -> impl Iterator<Item = &'static str> {
         let is_basic = reader.dialect == Dialect::Basic;
         let parts = [
-            (Topic::GrayReleases, !reader.is_tandem, "tag releases that exist on no Tandem node, because no API lists them"),
+            (
+                Topic::GrayReleases,
+                !reader.is_tandem,
+                "tag releases that exist on no Tandem node, because no API lists them",
+            ),
             (
                 Topic::Listeners,
                 !reader.is_tandem,
@@ -365,7 +369,8 @@ impl Comparison<'_> {
             if suspects.is_empty() {
                 return;
             }
-            self.progress.status(&format!("reading {} items again, to see whether their differences persist", suspects.len()));
+            self.progress
+                .status(&format!("reading {} items again, to see whether their differences persist", suspects.len()));
             sleep(self.options.lasting.mul_f64(share)).await;
             let again = async |suspect: Suspect| {
                 let readings = self.read(&suspect.unit, true).await;

@@ -75,7 +75,9 @@ fn node_agrees(history: &HistoryIndex<'_>, node: usize, healed: Us, calm: Us, fi
                 finding.of_tandem += u64::from(history.was_tandem(node, healed));
                 finding.violated(history, || (says(), vec![*first, *last]));
             }
-            [_] => finding.unknown(format!("{name} was polled only once after the last fault ended, and did not respond")),
+            [_] => {
+                finding.unknown(format!("{name} was polled only once after the last fault ended, and did not respond"))
+            }
         }
         return None;
     }
@@ -223,8 +225,10 @@ fn unhealthy_at_the_end(history: &HistoryIndex<'_>, calm: Us, finding: &mut Find
             finding.violated(history, || {
                 let (name, at, count) = (history.node_name(node), seconds(last.done), unhealthy.len());
                 let ack = history.last_ack(*first, last.sent);
-                let says = format!("{name} lists {count} instances of service {service} as unhealthy at {at}, such as instance \
-                     {first}, whose client is sending heartbeats");
+                let says = format!(
+                    "{name} lists {count} instances of service {service} as unhealthy at {at}, such as instance \
+                     {first}, whose client is sending heartbeats"
+                );
                 (says, ack.map(|it| it.1).into_iter().chain([last.line]).collect())
             });
         }

@@ -45,7 +45,11 @@ fn service_empties(
     let is_empty = |it: &Seen<'_>| it.present.is_empty() && it.short(history.settled).next().is_some();
     let after_first = looks.iter().skip_while(|it| it.present.is_empty()).skip(1);
     let due = after_first.filter(|it| it.owed() > 0 && history.phase_at(it.sent) != Phase::Fill).count();
-    finding.examined_of(due, looks.len(), "the service had no live client, or the node had not listed an instance of it yet");
+    finding.examined_of(
+        due,
+        looks.len(),
+        "the service had no live client, or the node had not listed an instance of it yet",
+    );
     let mut times = Vec::new();
     let mut full: Option<Line> = None;
     let mut rest = looks.iter().peekable();

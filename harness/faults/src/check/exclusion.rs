@@ -129,7 +129,10 @@ fn never_expired(history: &HistoryIndex<'_>, operations: &[Operation<'_>], findi
     if let Some((line, op, _)) = acquisitions().find(|it| it.1.outcome == Outcome::Value(None) && !is_explained(it.1)) {
         finding.violated(history, || {
             let (node, at) = (history.node_name(op.node), seconds(op.done));
-            (format!("lock {}: {node} refuses it at {at}, although no client can be holding it", op.register), vec![line])
+            (
+                format!("lock {}: {node} refuses it at {at}, although no client can be holding it", op.register),
+                vec![line],
+            )
         });
     }
 }

@@ -65,7 +65,9 @@ fn otherwise(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>, f
     let calls: Vec<Call> = register.entries.iter().map(|it| it.call).collect();
     match linear::order(&calls) {
         Order::Exists(_) => {}
-        Order::TooMany => finding.unknown(format!("too many operations on register {number} were concurrent to check their order")),
+        Order::TooMany => {
+            finding.unknown(format!("too many operations on register {number} were concurrent to check their order"))
+        }
         Order::Impossible(at) => {
             let Some(entry) = register.entries.get(at) else { return };
             finding.violated(history, || {

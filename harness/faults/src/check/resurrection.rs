@@ -100,8 +100,10 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
             let before = back.gone.map(|it| format!(", after it had disappeared there at {}", seconds(it.0)));
             let how = before.unwrap_or_else(|| " at the end".to_owned());
             let owned = owner::clause(history, *instance, back.departed.at);
-            let says = format!("instance {instance}, whose deregistration was acknowledged at {left}, is listed by {name} at \
-                 {shown}{how}{owned}");
+            let says = format!(
+                "instance {instance}, whose deregistration was acknowledged at {left}, is listed by {name} at \
+                 {shown}{how}{owned}"
+            );
             let lines = [back.departed.line, back.shown.1].into_iter().chain(back.gone.map(|it| it.1));
             (says, lines.collect())
         });

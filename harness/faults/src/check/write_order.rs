@@ -54,7 +54,9 @@ fn at_the_end(history: &HistoryIndex<'_>, number: u32, register: &Register<'_>, 
     let calls: Vec<Call> = entries.iter().map(|it| it.call).collect();
     match linear::order(&calls) {
         Order::Exists(_) => {}
-        Order::TooMany => finding.unknown(format!("too many writes to register {number} were concurrent to check their order")),
+        Order::TooMany => {
+            finding.unknown(format!("too many writes to register {number} were concurrent to check their order"))
+        }
         Order::Impossible(at) => {
             let last_write = register.writes().filter(|it| it.call.done.is_some()).max_by_key(|it| it.call.done);
             finding.of_tandem += u64::from(last_write.is_some_and(|it| history.was_tandem(it.op.node, it.op.sent)));
@@ -199,7 +201,8 @@ fn opposite(
             finding.violated(history, || {
                 let (one, other) = (history.node_name(*one), history.node_name(*other));
                 let (a, b) = (a.0, b.0);
-                let says = format!("register {number}: {one} reads {a} and then {b}, but {other} reads {b} and then {a}");
+                let says =
+                    format!("register {number}: {one} reads {a} and then {b}, but {other} reads {b} and then {a}");
                 let lines = [*a_at, *b_at].map(|it| second.get(it).map(|it| it.1.line));
                 (says, lines.into_iter().flatten().chain(shown).collect())
             });

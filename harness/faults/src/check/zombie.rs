@@ -93,7 +93,8 @@ pub(super) fn check(history: &HistoryIndex<'_>) -> Option<Finding> {
         finding.examination.examine(gone.len() - unseen);
         if unseen > 0 {
             let name = history.node_name(node);
-            finding.unknown(format!("{name} was not seen after the deadline for removing {unseen} abandoned instances"));
+            finding
+                .unknown(format!("{name} was not seen after the deadline for removing {unseen} abandoned instances"));
         }
         finding
             .figures

@@ -33,9 +33,7 @@ fn compare_with_official(runs: &mut [&mut JudgedRun]) -> Vec<usize> {
         let own = MISSING.map(|what| longest(run, what));
         let worse = MISSING.iter().zip(own).zip(allowed).find(|((_, own), allowed)| *own > allowed + room);
         let beside = match worse {
-            _ if !is_known => {
-                Some((Verdict::Unknown, format!("{name} has no verdict, so there is no comparison")))
-            }
+            _ if !is_known => Some((Verdict::Unknown, format!("{name} has no verdict, so there is no comparison"))),
             Some(((what, own), allowed)) => {
                 Some((Verdict::Fail, format!("{what}: up to {own:.0} ms, compared with {allowed:.0} ms on {name}")))
             }

@@ -21,7 +21,9 @@ pub(super) async fn chosen(
 ) -> Result<Vec<usize>> {
     let mut nodes = Vec::new();
     for selector in selectors {
-        nodes.extend(one(selector, cluster, services, random).await.with_context(|| format!("no node matches {selector}"))?);
+        nodes.extend(
+            one(selector, cluster, services, random).await.with_context(|| format!("no node matches {selector}"))?,
+        );
     }
     nodes.sort_unstable();
     nodes.dedup();

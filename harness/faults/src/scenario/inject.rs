@@ -104,8 +104,10 @@ pub(super) async fn begin(
         Action::TransferLeader => {
             let old = leader::find(cluster).await.context("no node reports a Raft leader for persistent data")?;
             let mut candidates = nodes.iter().copied().chain(0..cluster.nodes.len());
-            let to = candidates.find(|it| *it != old).context("there is no other node to transfer the leadership to")?;
-            begun.what = format!("{} is told to transfer the leadership to {}", names(cluster, &[old]), names(cluster, &[to]));
+            let to =
+                candidates.find(|it| *it != old).context("there is no other node to transfer the leadership to")?;
+            begun.what =
+                format!("{} is told to transfer the leadership to {}", names(cluster, &[old]), names(cluster, &[to]));
             let applied = nemesis::apply(cluster, &Deed::TransferLeader { to }).await?;
             let proof = nemesis::proof_within(cluster, &applied, EFFECT_LIMIT).await;
             (begun.done, begun.proof) = (vec![applied], Some((proof.bit, proof.what)));
@@ -292,7 +294,9 @@ fn words(cluster: &Cluster, action: Action, step: &Step, nodes: &[usize], from: 
         Action::NewAddress => format!("{one} {are} killed, to restart at another address"),
         Action::CutHost => "the host of a quarter of the clients loses its network".to_owned(),
         Action::PauseDatabase => "the database server is paused (SIGSTOP)".to_owned(),
-        Action::RestoreDatabase => "the database is dumped, and will be restored while the nodes are running".to_owned(),
+        Action::RestoreDatabase => {
+            "the database is dumped, and will be restored while the nodes are running".to_owned()
+        }
         Action::Pause => format!("{one} {are} paused (SIGSTOP)"),
         Action::Partition if let Some((port, _)) = step.port() => match step.direction.unwrap_or_default() {
             Direction::Both => format!("{one} and {other} cannot reach each other's {port} port"),
@@ -312,7 +316,9 @@ fn words(cluster: &Cluster, action: Action, step: &Step, nodes: &[usize], from: 
         ),
         Action::Loss => format!("{percent} % of the packets between {one} and {other} are dropped"),
         Action::Reorder => format!("{percent} % of the packets between {one} and {other} are reordered"),
-        Action::SlowLink => format!("the link between {one} and {other} is limited to {} kB/s", step.rate.unwrap_or_default()),
+        Action::SlowLink => {
+            format!("the link between {one} and {other} is limited to {} kB/s", step.rate.unwrap_or_default())
+        }
         Action::FullDisk => format!("the disk of {one} is full"),
         Action::ReadOnly => format!("the data directory of {one} is read-only"),
         Action::Clock => format!("the clock of {one} jumps by {} s", step.by.unwrap_or_default()),

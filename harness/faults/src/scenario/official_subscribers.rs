@@ -52,8 +52,8 @@ impl OfficialSubscribers {
         for mut program in self.programs {
             sleep_until(due + program.redo_period).await;
             program.close_input();
-            let hosts: Vec<Host> =
-                serde_json::from_value(program.next().await?.saw).context("a client did not print its instance list")?;
+            let hosts: Vec<Host> = serde_json::from_value(program.next().await?.saw)
+                .context("a client did not print its instance list")?;
             let held = hosts.iter().map(|it| it.port).collect();
             recorder.add(Event::SdkList { at: recorder.now(), sdk: program.name, held, registered: vec![next.port] });
         }

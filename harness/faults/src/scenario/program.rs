@@ -71,7 +71,8 @@ impl RunningProgram {
     pub(super) async fn next(&mut self) -> Result<Step> {
         let line = timeout(STEP_LIMIT, self.steps.recv()).await.ok().flatten();
         let line = line.with_context(|| format!("the official client {} stopped making progress", self.name))?;
-        serde_json::from_str(&line).with_context(|| format!("the official client {} printed the unexpected line {line:?}", self.name))
+        serde_json::from_str(&line)
+            .with_context(|| format!("the official client {} printed the unexpected line {line:?}", self.name))
     }
 
     pub(super) async fn passes(&mut self, count: usize) -> Result<()> {

@@ -78,8 +78,11 @@ impl JudgedRun {
             Some(_) => {
                 let is_within =
                     self.official_violations.get(&finding.check).is_some_and(|it| comparable_count(finding) <= *it);
-                is_within.then(|| "the violation began on Nacos nodes, and a cluster of only Nacos nodes violates this check as \
-                     often".to_owned())
+                is_within.then(|| {
+                    "the violation began on Nacos nodes, and a cluster of only Nacos nodes violates this check as \
+                     often"
+                        .to_owned()
+                })
             }
             None => official_flaw(finding.check).map(str::to_owned),
         };
@@ -151,9 +154,7 @@ impl JudgedRun {
 /// The known flaw with which members of Nacos 1.4 violate a check even if all Tandem nodes behave correctly.
 fn official_flaw(check: Check) -> Option<&'static str> {
     match check {
-        Check::NoResurrection => {
-            Some("Nacos nodes treat the list that arrives last as the newest (distro.md §9.5)")
-        }
+        Check::NoResurrection => Some("Nacos nodes treat the list that arrives last as the newest (distro.md §9.5)"),
         Check::NoEmptiedService => Some(
             "Nacos nodes remove instances that look stale when a service's owner changes (distro.md §9.2), and \
              replicate the removal to all nodes",
@@ -162,7 +163,9 @@ fn official_flaw(check: Check) -> Option<&'static str> {
             "Nacos nodes restart the heartbeat timeout when a service's owner changes, and measure it with a clock \
              that can jump (distro.md §9.2)",
         ),
-        Check::SyncLatency => Some("Nacos nodes wait for an unresponsive peer without a timeout, and have only two workers (#7151)"),
+        Check::SyncLatency => {
+            Some("Nacos nodes wait for an unresponsive peer without a timeout, and have only two workers (#7151)")
+        }
         Check::NoLostWrite | Check::LinearizableWrites => {
             Some("Nacos nodes acknowledge writes that they did not commit (jraft.md §8)")
         }

@@ -155,8 +155,10 @@ fn at_target(case: &CaseResult, conformance: &Conformance) -> Vec<Block> {
     blocks.extend(fields.block());
     if !case.script.is_empty() {
         blocks.extend([
-            Block::note("This script reproduces the difference on a newly started server. Pass the server's URL as its \
-                 argument:"),
+            Block::note(
+                "This script reproduces the difference on a newly started server. Pass the server's URL as its \
+                 argument:",
+            ),
             Block::Code(case.script.clone()),
         ]);
     }
@@ -193,7 +195,9 @@ pub(crate) fn reason(case: &CaseResult, conformance: &Conformance) -> String {
     let what = Vec::from_iter(causes.into_iter().map(|cause| cause.what)).join("; ");
     let seen = match level {
         Level::Meaning => format!("A client would notice this difference: {what} ({harm})."),
-        Level::Text => format!("A client would not notice this difference. Only the text of the response differs: {what}."),
+        Level::Text => {
+            format!("A client would not notice this difference. Only the text of the response differs: {what}.")
+        }
         Level::Wire => format!("A client would not notice this difference. Only details on the wire differ: {what}."),
     };
     let listed = case.difference.as_ref().and_then(|row| conformance.listed.get_key_value(row));
@@ -201,7 +205,9 @@ pub(crate) fn reason(case: &CaseResult, conformance: &Conformance) -> String {
         _ if has_tag(case, UNLISTED) && case.difference.is_some() => format!("{seen} {}", case.reason),
         _ if has_tag(case, UNLISTED) => format!("{seen} DIFFERENCES.md does not list it."),
         Some(_) if level != Level::Meaning && case.script.is_empty() => seen,
-        Some((row, listed)) if listed.nacos.is_empty() => format!("{seen} DIFFERENCES.md lists it as {row}: {}.", listed.tandem),
+        Some((row, listed)) if listed.nacos.is_empty() => {
+            format!("{seen} DIFFERENCES.md lists it as {row}: {}.", listed.tandem)
+        }
         Some((row, listed)) => {
             format!("{seen} DIFFERENCES.md lists it as {row}. Nacos: {}. Tandem: {}.", listed.nacos, listed.tandem)
         }

@@ -140,9 +140,17 @@ fn caveat(results: &Results, pair: Pair<'_>, group: &Group, language: Language) 
     let has_timers = pair.reference.nacos_release().is_some() && !reference.ends_with(TUNED);
     let tuned = format!("{reference}/{TUNED}");
     let without_timers = match group.of(&tuned).map(|series| series.shown_in(language, "p50", &group.unit)) {
-        Some(figure) => say!(language, "Tuned Nacos, with its delays set to 0, takes {figure}.", "将内置延迟设为 0 后，Nacos 的耗时为 {figure}。"),
+        Some(figure) => say!(
+            language,
+            "Tuned Nacos, with its delays set to 0, takes {figure}.",
+            "将内置延迟设为 0 后，Nacos 的耗时为 {figure}。"
+        ),
         None => {
-            say!(language, "To measure Nacos with its delays set to 0, use the target {tuned}.", "要测量内置延迟设为 0 时的结果，请使用目标 {tuned}。")
+            say!(
+                language,
+                "To measure Nacos with its delays set to 0, use the target {tuned}.",
+                "要测量内置延迟设为 0 时的结果，请使用目标 {tuned}。"
+            )
         }
     };
     match group.name.as_str() {
@@ -152,7 +160,11 @@ fn caveat(results: &Results, pair: Pair<'_>, group: &Group, language: Language) 
             "Nacos 的耗时主要来自内置延迟：它先合并变更再发送。{without_timers}",
         ),
         burst::NAME if has_timers => {
-            say!(language, "The time on Nacos includes its replication delay of 1 s.", "Nacos 的耗时包含 1 秒的内置延迟。")
+            say!(
+                language,
+                "The time on Nacos includes its replication delay of 1 s.",
+                "Nacos 的耗时包含 1 秒的内置延迟。"
+            )
         }
         notify::NAME => say!(
             language,
@@ -174,6 +186,10 @@ fn caveat(results: &Results, pair: Pair<'_>, group: &Group, language: Language) 
         startup::NAME => {
             say!(language, "All nodes start at the same time on {cores} cores.", "所有节点在 {cores} 个核上同时启动。")
         }
-        _ => say!(language, "The servers and the load generator share {cores} cores.", "服务器与负载生成器共用 {cores} 个核。"),
+        _ => say!(
+            language,
+            "The servers and the load generator share {cores} cores.",
+            "服务器与负载生成器共用 {cores} 个核。"
+        ),
     }
 }

@@ -62,7 +62,10 @@ pub(crate) fn of_server(server: &Server<'_>, conformance: &Conformance, level: L
     let mut blocks = vec![Block::heading(&format!("{} compared with {reference}{measure}", server.target))];
     let clients = server.of_clients(level);
     if clients.all > 0 && compatibility::version(conformance).is_some() {
-        blocks.push(Block::text(&format!("{} requests that official clients send get the same response.", clients.words())));
+        blocks.push(Block::text(&format!(
+            "{} requests that official clients send get the same response.",
+            clients.words()
+        )));
     }
     let sum = server.sum(level, |_| true);
     let (differing, tried) = (format::count(sum.differing()), format::plural(sum.tried(), "request", "requests"));

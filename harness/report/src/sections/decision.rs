@@ -88,12 +88,18 @@ fn blocks(question: &Question<'_>, groups: &[Group], language: Language) -> Vec<
     let or_nothing = |sentences: Vec<Cell>| match (sentences.is_empty(), changes.is_empty()) {
         (false, _) => Block::List(sentences),
         (true, false) if changes.iter().any(|(change, _)| *change == Change::NotJudged) => {
-            Block::text(language.pick("Nothing, among the figures that this run could compare.", "在本次能够比较的各项中，没有此类变化。"))
+            Block::text(language.pick(
+                "Nothing, among the figures that this run could compare.",
+                "在本次能够比较的各项中，没有此类变化。",
+            ))
         }
-        (true, false) => Block::text(language.pick("Nothing, among the figures that this run measured.", "在本次测量的各项中，没有此类变化。")),
-        (true, true) => {
-            Block::text(language.pick("This run did not measure performance or inject faults.", "本次运行未测量性能，也未注入故障。"))
-        }
+        (true, false) => Block::text(
+            language.pick("Nothing, among the figures that this run measured.", "在本次测量的各项中，没有此类变化。"),
+        ),
+        (true, true) => Block::text(
+            language
+                .pick("This run did not measure performance or inject faults.", "本次运行未测量性能，也未注入故障。"),
+        ),
     };
     let mut blocks = vec![Block::heading(language.pick("What was measured", "测量对象"))];
     blocks.push(Block::List(setup::summary(question, language)));

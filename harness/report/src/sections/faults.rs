@@ -185,7 +185,8 @@ fn panel(fault: &Fault) -> Section {
     figures.rows = fault.figures.iter().map(figure_row).collect();
     blocks.extend(figures.block().map(|table| Block::folded("All figures", vec![table])));
     if !fault.history.is_empty() {
-        blocks.push(Block::note(&format!("The history is in the file {}, in the directory of the run.", fault.history)));
+        blocks
+            .push(Block::note(&format!("The history is in the file {}, in the directory of the run.", fault.history)));
     }
     Section::new(&id(fault), &format!("{} on {}", fault.scenario, fault.target), blocks)
 }
@@ -227,7 +228,9 @@ fn figure_label(name: &str) -> &str {
         "between two looks" => "interval between two polls",
         "gone again" => "time for which a listed instance disappeared",
         "heal → agreement" => "time from the end of the fault to convergence",
-        "heal → end, without agreement" => "time without convergence, from the end of the fault to the end of the run",
+        "heal → end, without agreement" => {
+            "time without convergence, from the end of the fault to the end of the run"
+        }
         "how stale" => "age of stale reads",
         "looks with a gap that an official node caused" => "polls in which a Nacos node caused a missing instance",
         "not there yet" => "time until a new instance was listed",

@@ -30,7 +30,14 @@ pub(super) fn of(question: &Question<'_>, groups: &[Group], language: Language) 
             );
         }
         if !pair.candidate.authenticated {
-            add(say!(language, "Performance and fault tolerance with authentication enabled.", "开启鉴权后的性能和容错能力。"), "--auth");
+            add(
+                say!(
+                    language,
+                    "Performance and fault tolerance with authentication enabled.",
+                    "开启鉴权后的性能和容错能力。"
+                ),
+                "--auth",
+            );
         }
     }
     if groups.iter().all(|group| group.unit != "1/s") {
@@ -42,7 +49,9 @@ pub(super) fn of(question: &Question<'_>, groups: &[Group], language: Language) 
     let scenarios: IndexSet<&str> = results.faults.iter().map(|fault| fault.scenario.as_str()).collect();
     let faults = match scenarios.len() {
         0 => say!(language, "Faults.", "故障下的表现。"),
-        count => say!(language, "Other fault scenarios (this run had {count}).", "其他故障场景（本次运行了 {count} 个）。"),
+        count => {
+            say!(language, "Other fault scenarios (this run had {count}).", "其他故障场景（本次运行了 {count} 个）。")
+        }
     };
     add(faults, "tandem fault --list");
     if let Some((server, conformance)) = question.server.as_ref().zip(results.conformance.as_ref()) {
@@ -74,7 +83,8 @@ fn features_without_cases(server: &Server<'_>, conformance: &Conformance, langua
     let names: Vec<&str> =
         Feature::ALL.into_iter().filter(lacks_cases).map(|feature| language.feature(feature)).collect();
     let features = language.list(&names);
-    let gap = say!(language, "Features for which this run has no case: {features}.", "本次没有用例的功能：{features}。");
+    let gap =
+        say!(language, "Features for which this run has no case: {features}.", "本次没有用例的功能：{features}。");
     let is_before_3 = compatibility::version(conformance).is_some_and(|version| !version.starts_with('3'));
     (!names.is_empty()).then(|| Cell::new(gap).note(if is_before_3 { "tandem conform --as 3.1.0" } else { "" }))
 }
@@ -97,6 +107,7 @@ fn untested_requests(server: &Server<'_>, language: Language) -> Option<Cell> {
         "API requests that were not sent or not compared: {all} ({by_feature}).",
         "未发送或未比较的 API 请求：{all} 个（{by_feature}）。",
     );
-    let note = say!(language, "The most common reason ({count} of them): {reason}.", "最常见的原因（{count} 个）：{reason}。");
+    let note =
+        say!(language, "The most common reason ({count} of them): {reason}.", "最常见的原因（{count} 个）：{reason}。");
     Some(Cell::new(gap).note(note).link(cases::untested(server.target)))
 }

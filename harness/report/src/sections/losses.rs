@@ -17,9 +17,10 @@ use crate::page::{Block, Cell, filter};
 pub(super) fn blocks(question: &Question<'_>, language: Language) -> Vec<Block> {
     let tested = question.server.as_ref().filter(|server| server.sum(Level::Meaning, |_| true).tried() > 0);
     let Some((server, conformance)) = tested.zip(question.results.conformance.as_ref()) else {
-        return vec![Block::text(
-            language.pick("Unknown, because this run did not test API compatibility.", "未知，因为本次运行没有测试 API 兼容性。"),
-        )];
+        return vec![Block::text(language.pick(
+            "Unknown, because this run did not test API compatibility.",
+            "未知，因为本次运行没有测试 API 兼容性。",
+        ))];
     };
     let reference = compatibility::reference_name(conformance);
     let sum = server.sum(Level::Meaning, |_| true);

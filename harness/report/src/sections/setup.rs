@@ -72,7 +72,8 @@ pub(super) fn summary(question: &Question<'_>, language: Language) -> Vec<Cell> 
         None => results.targets.iter().collect(),
     };
     let mut lines = Vec::from_iter(targets.iter().map(|target| Cell::new(description(results, target, language))));
-    let authors = say!(language, "The authors of Tandem also wrote this test harness.", "本测试工具由 Tandem 的作者编写。");
+    let authors =
+        say!(language, "The authors of Tandem also wrote this test harness.", "本测试工具由 Tandem 的作者编写。");
     lines.push(Cell::new(authors));
     if !results.targets.is_empty() {
         let settings = language.pick("Settings that the harness changed", "测试工具修改过的配置");
@@ -117,7 +118,8 @@ fn settings(target: &Target) -> Vec<Block> {
     let blocks = |list: &Vec<String>| {
         let positions = target.nodes.iter().enumerate().filter(|(_, node)| node.settings.as_ref() == Some(list));
         let names = Vec::from_iter(positions.map(|(position, _)| format!("node {position}"))).join(", ");
-        let sentence = format!("In addition to addresses, ports and directories, the harness applied these settings to {names}:");
+        let sentence =
+            format!("In addition to addresses, ports and directories, the harness applied these settings to {names}:");
         [Block::note(&sentence), Block::Code(list.join("\n"))]
     };
     lists.into_iter().flat_map(blocks).collect()

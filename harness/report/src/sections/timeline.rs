@@ -35,9 +35,8 @@ pub(super) fn blocks(fault: &Fault) -> Vec<Block> {
     let row =
         |event: Event| vec![Cell::new(format!("{:.1} s", event.at_ms / 1000.0)), Cell::new(event.who), event.what];
     table.rows = events.into_iter().map(row).collect();
-    let words = table
-        .block()
-        .map(|table| if marks.is_empty() { Block::folded("List of events", vec![table]) } else { table });
+    let words =
+        table.block().map(|table| if marks.is_empty() { Block::folded("List of events", vec![table]) } else { table });
     Axis::of(fault).map(|axis| Block::Timeline(axis.draw(fault, &marks))).into_iter().chain(words).collect()
 }
 

@@ -10,7 +10,8 @@ const VERIFY_METHOD: &str =
     "Every item was read from all nodes. A difference is reported only if it persisted through repeated reads.";
 const AGREEMENT_METHOD: &str = "Many clients sent random operations to every node. The data that each node then \
     replicated and served was compared with the other nodes, and with what the clients had been told.";
-const CLIENTS_METHOD: &str = "The table shows how many of the attempted steps passed, and how the subscriber was notified of changes.";
+const CLIENTS_METHOD: &str =
+    "The table shows how many of the attempted steps passed, and how the subscriber was notified of changes.";
 const RANDOM_METHOD: &str = "The same random requests were sent to the target and to a running reference. Each \
     difference is reduced to the shortest sequence that still shows it.";
 const ATTACK_METHOD: &str = "One host attacks a node while a normal client on another host sends heartbeats, list \
@@ -109,7 +110,8 @@ pub(super) fn random(results: &Results) -> Section {
             .differences
             .iter()
             .map(|difference| format!("{}: {}", difference.steps.join(" → "), difference.reason));
-        let unrepeated = random.unrepeated.iter().map(|difference| format!("seen once, but not reproducible: {difference}"));
+        let unrepeated =
+            random.unrepeated.iter().map(|difference| format!("seen once, but not reproducible: {difference}"));
         let lines: Vec<String> = shrunk.chain(unrepeated).chain(random.errors.iter().cloned()).collect();
         seen.extend(findings(&format!("Differences on {}", random.target), &lines));
     }
@@ -143,8 +145,9 @@ pub(crate) fn attacks(results: &Results) -> Section {
         table.rows.extend(results.hostile.iter().filter(|attack| attack.attack == name).map(attack_row));
     }
     let failed = results.hostile.iter().filter(|attack| !attack.reason.is_empty());
-    let lines: Vec<String> =
-        failed.map(|it| format!("{} on {}: {}. The attack sends {}", it.attack, it.target, it.reason, it.does)).collect();
+    let lines: Vec<String> = failed
+        .map(|it| format!("{} on {}: {}. The attack sends {}", it.attack, it.target, it.reason, it.does))
+        .collect();
     Section::new("hostile", "Can a client stop a node?", blocks(ATTACK_METHOD, table, findings("Not passed", &lines)))
 }
 

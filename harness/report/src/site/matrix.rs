@@ -135,7 +135,10 @@ impl<'a> Matrix<'a> {
         };
         let held = Vec::from_iter(self.scenarios.iter().copied().filter(has_held));
         let mut blocks = vec![Block::heading(target)];
-        blocks.extend((!held.is_empty()).then(|| Block::text(&format!("All checks passed in these scenarios: {}.", held.join(", ")))));
+        blocks.extend(
+            (!held.is_empty())
+                .then(|| Block::text(&format!("All checks passed in these scenarios: {}.", held.join(", ")))),
+        );
         let mut observations = Vec::new();
         let mut with_findings = Vec::new();
         for scenario in &self.scenarios {

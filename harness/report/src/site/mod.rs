@@ -111,7 +111,9 @@ pub fn objections(results: &Results) -> Vec<String> {
 fn unidentified(results: &Results) -> Option<String> {
     let commit = &results.run.git_commit;
     let is_clean = !commit.is_empty() && commit != "unknown" && !commit.ends_with("-dirty");
-    (!is_clean).then(|| "The run was not made from a known commit without local changes, so it cannot be reproduced.".to_owned())
+    (!is_clean).then(|| {
+        "The run was not made from a known commit without local changes, so it cannot be reproduced.".to_owned()
+    })
 }
 
 /// The published runs, newest first.
@@ -127,7 +129,11 @@ fn read(dir: &Path) -> anyhow::Result<Vec<Results>> {
         let results = store::load(&folder)?;
         check_id(&results.run.id)?;
         if folder.file_name().is_none_or(|it| it.to_string_lossy() != results.run.id) {
-            bail!("{} contains the run {}; rename the directory to the ID of that run", folder.display(), results.run.id);
+            bail!(
+                "{} contains the run {}; rename the directory to the ID of that run",
+                folder.display(),
+                results.run.id
+            );
         }
         all.push(results);
     }
@@ -139,8 +145,10 @@ fn read(dir: &Path) -> anyhow::Result<Vec<Results>> {
 fn check_id(id: &str) -> anyhow::Result<()> {
     let usable = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if id.is_empty() || id.len() > 100 || id.starts_with('.') || !id.bytes().all(usable) {
-        bail!("the run ID {id:?} cannot be used as a directory name; it may contain only letters, digits, `-`, `_` and \
-             `.`");
+        bail!(
+            "the run ID {id:?} cannot be used as a directory name; it may contain only letters, digits, `-`, `_` and \
+             `.`"
+        );
     }
     Ok(())
 }
@@ -149,7 +157,10 @@ fn check_id(id: &str) -> anyhow::Result<()> {
 fn check_dir(dir: &Path) -> anyhow::Result<()> {
     let is_site = dir.join(RUNS).is_dir();
     if dir.exists() && !is_site && !entries(dir)?.is_empty() {
-        bail!("{} is not empty and is not a published site; specify an empty directory or an existing site", dir.display());
+        bail!(
+            "{} is not empty and is not a published site; specify an empty directory or an existing site",
+            dir.display()
+        );
     }
     Ok(())
 }

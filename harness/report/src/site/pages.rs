@@ -96,8 +96,10 @@ fn overview(
         [drawing, Block::Code(format!("![{}: {}](badges/{}.svg)", badge.label, badge.value, badge.name))]
     };
     let adding = vec![
-        Block::text("To add your own server, test it with a harness that was built from a commit without local changes, and \
-             review the pages:"),
+        Block::text(
+            "To add your own server, test it with a harness that was built from a commit without local changes, and \
+             review the pages:",
+        ),
         Block::Code(ADD_A_RUN.to_owned()),
         Block::text(
             "Then send site/runs/ID/results.json to the maintainer of this site, who publishes it with the same \
@@ -192,7 +194,11 @@ fn product_page(name: &str, runs: &[&Results], columns: &[Column<'_>]) -> Page {
         blocks.push(features::legend(Language::English));
         blocks.extend(counts::of_server(server, column.conformance, Level::Meaning, &report));
         blocks.extend(counts::causes(server, Level::Meaning, &report, counts::CAUSES_MAX));
-        sections.push(Section::new(&format!("nacos-{}", slug(version)), &format!("Compared with Nacos {version}"), blocks));
+        sections.push(Section::new(
+            &format!("nacos-{}", slug(version)),
+            &format!("Compared with Nacos {version}"),
+            blocks,
+        ));
     }
     sections.push(Section::new("runs", "Runs", run_table(runs.iter().copied())));
     page(name, "Features, differences from Nacos, and published runs.", sections)

@@ -55,7 +55,10 @@ pub(super) fn headlines(language: Language) -> String {
             figures(&matrix, "majority-down", &[PAUSED]),
         ),
         (
-            language.pick("Rolling restart: time for which a subscriber lists a dead instance", "滚动重启：订阅者保留已下线实例的时间"),
+            language.pick(
+                "Rolling restart: time for which a subscriber lists a dead instance",
+                "滚动重启：订阅者保留已下线实例的时间",
+            ),
             figures(&matrix, "one-by-one-restart", &[KEPT]),
         ),
     ];
@@ -70,7 +73,13 @@ fn the_analysis_has_the_verdicts_and_figures_of_the_published_runs() {
     let times = scenarios().map(|scenario| (scenario, figures(&matrix, scenario, &[PAUSED, KEPT, LACKED])));
     let runs = RUNS.iter().filter(|it| it.run.profile == "fault").map(|it| it.run.id.as_str());
     let runs = format!("\nRuns: {}.\n", Vec::from_iter(runs).join(", "));
-    compare_parts(PAGE, &[table("scenario", verdicts), table("publishes paused / dead instance listed / live instance missing", times) + &runs]);
+    compare_parts(
+        PAGE,
+        &[
+            table("scenario", verdicts),
+            table("publishes paused / dead instance listed / live instance missing", times) + &runs,
+        ],
+    );
 }
 
 #[test]

@@ -98,7 +98,9 @@ fn each_product_and_version_has_a_page() {
     assert_eq!(names, ["product-nacos-1.4.1.html", "product-tandem-0.1.0.html", "product-tandem-0.3.0.html"]);
     let older = std::fs::read_to_string(dir.path().join(&names[1])).unwrap();
     assert!(
-        older.contains("Compared with Nacos 1.4.1") && older.contains(&sample().run.id) && !older.contains(&later().run.id)
+        older.contains("Compared with Nacos 1.4.1")
+            && older.contains(&sample().run.id)
+            && !older.contains(&later().run.id)
     );
 }
 

@@ -74,7 +74,8 @@ fn the_texts_of_an_earlier_release_get_the_present_wording() {
     let mut results = sample();
     results.skipped[0].what = "disk-lost at 3xtandem".to_owned();
     let position = results.measurements.iter().position(|row| row.experiment == burst::NAME).unwrap();
-    let note = |round| format!("round {round}: a:1: counted everything while {round} services were incomplete; time by lists");
+    let note =
+        |round| format!("round {round}: a:1: counted everything while {round} services were incomplete; time by lists");
     results.measurements[position].notes = vec![note(1), note(2), "another note".to_owned()];
     let dir = tempfile::tempdir().unwrap();
     write_results(&results, dir.path()).unwrap();

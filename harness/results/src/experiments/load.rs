@@ -50,12 +50,8 @@ pub const PUBLISH: About = About {
 };
 
 /// Reads of configurations under load.
-pub const READ: About = About {
-    name: "load-read",
-    title: "Configuration reads under load",
-    does: "answers reads under load in",
-    ..ABOUT
-};
+pub const READ: About =
+    About { name: "load-read", title: "Configuration reads under load", does: "answers reads under load in", ..ABOUT };
 
 /// End of the note about a worker that died. Reports find the note by it.
 pub const LOST: &str = "requests count as failed";

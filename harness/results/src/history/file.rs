@@ -73,6 +73,9 @@ pub fn header(path: &Path) -> Result<Header> {
     let first = std::fs::File::open(path).ok().and_then(|file| BufReader::new(file).lines().next()?.ok());
     match first.and_then(|line| of(serde_json::from_str(&line).ok()?)) {
         Some(header) => Ok(header),
-        None => load(path)?.into_iter().find_map(of).with_context(|| format!("{} lacks the header event that begins a history", path.display())),
+        None => load(path)?
+            .into_iter()
+            .find_map(of)
+            .with_context(|| format!("{} lacks the header event that begins a history", path.display())),
     }
 }

@@ -92,8 +92,15 @@ pub(super) async fn run(args: LoadArgs) -> anyhow::Result<ExitCode> {
     args.workers.apply(&mut measuring.parts.options);
     if let Some(rate_max) = measuring.parts.options.access.rate_max {
         ensure!(has_open_loop, "--rate 0 leaves only the full-speed phase, which --max-rate {rate_max} does not allow");
-        ensure!(args.warm_up.is_none(), "--warm-up sends requests at full speed, which --max-rate {rate_max} does not allow");
-        ensure!(args.rate <= rate_max, "--rate {} is above --max-rate {rate_max}; lower the rate or raise the limit", args.rate);
+        ensure!(
+            args.warm_up.is_none(),
+            "--warm-up sends requests at full speed, which --max-rate {rate_max} does not allow"
+        );
+        ensure!(
+            args.rate <= rate_max,
+            "--rate {} is above --max-rate {rate_max}; lower the rate or raise the limit",
+            args.rate
+        );
     }
     measuring.measure(|_| true).await
 }

@@ -54,7 +54,10 @@ pub(in crate::cli) struct RequestsArgs {
 
 pub(super) async fn run(args: RequestsArgs) -> anyhow::Result<ExitCode> {
     for target in &args.targets {
-        ensure!(target.urls().is_none(), "cannot measure the CPU time of {target}, because the harness did not start it; try tandem bench load");
+        ensure!(
+            target.urls().is_none(),
+            "cannot measure the CPU time of {target}, because the harness did not start it; try tandem bench load"
+        );
     }
     let is_here = args.run.launch_options().kubernetes.is_none();
     ensure!(

@@ -238,7 +238,10 @@ fn check_area(wanted: &str, areas: &BTreeSet<&str>) -> Result<()> {
     match typos::nearest(wanted, areas.iter().copied()) {
         Some(area) => bail!("no area name contains {wanted:?}; did you mean {area:?}?"),
         None => {
-            bail!("no area name contains {wanted:?}; the areas are {}", Vec::from_iter(areas.iter().copied()).join(", "))
+            bail!(
+                "no area name contains {wanted:?}; the areas are {}",
+                Vec::from_iter(areas.iter().copied()).join(", ")
+            )
         }
     }
 }

@@ -31,7 +31,10 @@ pub enum AtUsed {
 /// For such a server.
 pub fn require_plain(targets: &[TargetSpec]) -> Result<()> {
     let is_http = targets.iter().filter_map(TargetSpec::urls).flatten().all(|url| url.starts_with("http:"));
-    ensure!(is_http && !has_user_in_url(), "this command supports only servers with plain HTTP and without authentication");
+    ensure!(
+        is_http && !has_user_in_url(),
+        "this command supports only servers with plain HTTP and without authentication"
+    );
     Ok(())
 }
 
@@ -88,8 +91,13 @@ async fn begin(hosts: Hosts<'_>, at_used: AtUsed, visits: &mut Vec<(String, Visi
         visits.push((target.to_string(), visit));
         let counted = (found > 0).then(|| format!("{target} has {found} services, configurations and namespaces"));
         let Some(holds) = counted.or(sign).filter(|_| at_used != AtUsed::All) else { continue };
-        ensure!(at_used == AtUsed::Confined, "{holds}, and this run would disturb its users; add --all-cases to run it anyway");
-        options.progress.line(&format!("{holds}, so the harness sends only cases that touch nothing but their own data"));
+        ensure!(
+            at_used == AtUsed::Confined,
+            "{holds}, and this run would disturb its users; add --all-cases to run it anyway"
+        );
+        options
+            .progress
+            .line(&format!("{holds}, so the harness sends only cases that touch nothing but their own data"));
         withheld.insert(target.to_string(), left_out);
     }
     Ok(withheld)

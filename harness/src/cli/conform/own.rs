@@ -22,7 +22,10 @@ pub(super) async fn run(mut session: OwnSession<'_>, args: &CasesArgs) -> Result
         session.cases = needs::only(&session.cases, &args.cases);
     }
     if let Some(case) = session.cases.iter().find(|case| args.recordings_only && case.expect.is_none()) {
-        bail!("case {} has no `expect` and no recording, so it needs a running Nacos reference; remove --recordings-only", case.id);
+        bail!(
+            "case {} has no `expect` and no recording, so it needs a running Nacos reference; remove --recordings-only",
+            case.id
+        );
     }
     let like_sequence = if session.cases.iter().any(Case::is_of_console) { "v3" } else { "" };
     session.launch = launch_options(like_sequence, session.version, session.compat, &session.launch)?;

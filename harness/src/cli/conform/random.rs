@@ -157,7 +157,9 @@ fn print(random: &Random) {
             say!("  to add it to the cases, run this in a checkout: cargo lab keep {file}");
         }
     }
-    for line in random.unrepeated.iter().map(|it| format!("seen once, but not reproducible: {it}")).chain(random.errors.clone()) {
+    for line in
+        random.unrepeated.iter().map(|it| format!("seen once, but not reproducible: {it}")).chain(random.errors.clone())
+    {
         say!("{line}");
     }
     say!("{}", report::random_text(random));

@@ -48,7 +48,10 @@ impl<R: BufRead> Statements<R> {
         loop {
             if self.at >= self.line.len() && !self.read_line()? {
                 let line = if statement.text.is_empty() { self.number } else { statement.line };
-                ensure!(within == Within::Code, "the file is truncated: the string or comment in line {line} does not end");
+                ensure!(
+                    within == Within::Code,
+                    "the file is truncated: the string or comment in line {line} does not end"
+                );
                 ensure!(!self.awaits_end, "the file is truncated: it lacks the line \"-- Dump completed\"");
                 return Ok(Some(statement).filter(|it| !it.text.is_empty()));
             }

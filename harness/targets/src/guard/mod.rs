@@ -175,13 +175,10 @@ fn find_program() -> anyhow::Result<PathBuf> {
         // A build may replace the file at the path of this program, but not this link.
         return Ok(PathBuf::from("/proc/self/exe"));
     }
-    own.ancestors()
-        .skip(1)
-        .take(3)
-        .map(|dir| dir.join("tandem"))
-        .find(|candidate| candidate.is_file())
-        .context("cannot start the clean-up process, because there is no `tandem` executable in the directory of this \
-             program")
+    own.ancestors().skip(1).take(3).map(|dir| dir.join("tandem")).find(|candidate| candidate.is_file()).context(
+        "cannot start the clean-up process, because there is no `tandem` executable in the directory of this \
+             program",
+    )
 }
 
 #[cfg(test)]

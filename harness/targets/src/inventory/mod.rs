@@ -235,8 +235,9 @@ impl Inventory {
         let reply = self.unless_lost(async { Ok(self.client.send_within(&call, CALL_LIMIT).await?) }).await?;
         if matches!(reply.status, 401 | 403) {
             let (name, user) = (call.name(), self.node.access.user());
-            let remedy =
-                user.map_or("specify a user with --user".to_owned(), |it| format!("the user {it:?} is not allowed to read it"));
+            let remedy = user.map_or("specify a user with --user".to_owned(), |it| {
+                format!("the user {it:?} is not allowed to read it")
+            });
             let path = name.split('?').next().unwrap_or_default().to_owned();
             let error = anyhow!(Forbidden { path, remedy });
             let is_hidden = self.is_tandem && self.is_open && name.contains("/v1/auth/");

@@ -48,8 +48,10 @@ pub fn find_library() -> Result<PathBuf, String> {
     let named = std::env::var_os(LIBRARY_VARIABLE).map(PathBuf::from);
     let usual = FOLDERS.iter().map(|folder| Path::new(folder).join(LIBRARY));
     named.into_iter().chain(usual).find(|path| path.is_file()).ok_or_else(|| {
-        format!("clock jumps need {LIBRARY}; install the package libfaketime (or faketime), or set {LIBRARY_VARIABLE} to \
-             its path")
+        format!(
+            "clock jumps need {LIBRARY}; install the package libfaketime (or faketime), or set {LIBRARY_VARIABLE} to \
+             its path"
+        )
     })
 }
 

@@ -16,10 +16,13 @@ pub(super) fn are_upgraded(cluster: &Cluster, nodes: &[usize], before: &[Option<
     let change = |node: &usize| {
         let (old, new) = (before.get(*node)?.as_ref()?, now.get(*node)?.as_ref()?);
         let wanted = std::fs::canonicalize(&cluster.nodes.get(*node)?.artifact).ok()?;
-        (*new == wanted && new != old).then(|| format!("node {node} runs {}, and ran {} before", new.display(), old.display()))
+        (*new == wanted && new != old)
+            .then(|| format!("node {node} runs {}, and ran {} before", new.display(), old.display()))
     };
     match nodes.iter().map(change).collect::<Option<Vec<_>>>() {
         Some(changes) => Proof::new(true, changes.join("; ")),
-        None => Proof::new(false, format!("according to the kernel, the new program is not running on {}", list(nodes))),
+        None => {
+            Proof::new(false, format!("according to the kernel, the new program is not running on {}", list(nodes)))
+        }
     }
 }

@@ -78,13 +78,17 @@ pub(super) async fn work(
     ended: &CancellationToken,
 ) -> Result<()> {
     let FleetOrder { plan, addresses, access, worker, workers } = order;
-    ensure!(plan.is_within_limits() && worker < workers && !addresses.is_empty(), "the worker's task exceeds the allowed limits");
+    ensure!(
+        plan.is_within_limits() && worker < workers && !addresses.is_empty(),
+        "the worker's task exceeds the allowed limits"
+    );
     bulk::allow_connections(plan.connections().div_ceil(workers.into())).map_err(anyhow::Error::msg)?;
     let access = Arc::new(access.shared_by(workers.into()));
     let mut applications = Applications::new(plan, addresses, access, (worker, workers));
     say(&Report::Ready)?;
     while let Some(line) = lines.recv().await {
-        let phase = serde_json::from_str(&line).context("this version of tandem does not know the phase; use the same version in the worker image")?;
+        let phase = serde_json::from_str(&line)
+            .context("this version of tandem does not know the phase; use the same version in the worker image")?;
         let Some(tally) = ended.run_until_cancelled(applications.run(phase)).await else { break };
         say(&Report::Phase(tally?))?;
     }

@@ -136,7 +136,9 @@ impl Worker {
         if read.is_err() || !reply.ends_with('\n') {
             bail!("it ended without a report{}", self.complaint().await);
         }
-        match serde_json::from_str(&reply).context("cannot parse the worker's report; use the same version of tandem in the worker image")? {
+        match serde_json::from_str(&reply)
+            .context("cannot parse the worker's report; use the same version of tandem in the worker image")?
+        {
             Report::Failed(why) => bail!(excerpt(&why)),
             report => Ok(report),
         }

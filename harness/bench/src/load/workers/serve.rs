@@ -40,7 +40,9 @@ pub async fn serve() -> Result<()> {
 
 async fn work(lines: &mut mpsc::Receiver<String>, ended: &CancellationToken) -> Result<()> {
     let line = lines.recv().await.context("the worker received no task")?;
-    match serde_json::from_str(&line).context("cannot parse the task; use the same version of tandem in the worker image")? {
+    match serde_json::from_str(&line)
+        .context("cannot parse the task; use the same version of tandem in the worker image")?
+    {
         AnyOrder::Load(order) => say(&Report::Done(Box::new(load(order, lines, ended).await?))),
         AnyOrder::Fleet(order) => fleet::work(order, lines, ended).await,
     }

@@ -514,11 +514,7 @@ fn from_the_first_fault_on_operations_are_answered_in_time() {
     let waits = figures.iter().find(|it| it.what == "until a client is served again").unwrap();
     assert!(waits.values.contains(&9_000.0), "{waits:?}");
     tale.others.push(slow(30, 41));
-    fails(
-        &tale,
-        &[Check::Availability],
-        "an operation of client 3 was answered after 11.0 s, but the limit is 10.0 s",
-    );
+    fails(&tale, &[Check::Availability], "an operation of client 3 was answered after 11.0 s, but the limit is 10.0 s");
 }
 
 #[test]
@@ -574,7 +570,11 @@ fn a_slow_probe() {
     if let Some(Event::Change(it)) = tale.others.last_mut() {
         it.shown = None;
     }
-    fails(&tale, &[Check::SyncLatency], "node 1 (tandem) did not list in time the change that node 0 (tandem) acknowledged at ");
+    fails(
+        &tale,
+        &[Check::SyncLatency],
+        "node 1 (tandem) did not list in time the change that node 0 (tandem) acknowledged at ",
+    );
     let mut tale = probed();
     tale.header.checks = vec!["sync-latency".into()];
     assert!(judged(&tale).finding(Check::SyncLatency).unwrap().says().unwrap().contains("10 changes were seen before"));

@@ -114,7 +114,10 @@ impl LoadSpec {
         ensure!((1..=100).contains(&self.processes), "`processes` must be from 1 to 100");
         ensure!((1..=10_000).contains(&self.turns), "`turns` must be from 1 to 10000");
         ensure!(self.beat.is_none_or(|it| it >= Seconds::new(1)), "`beat` must be at least 1 s");
-        ensure!(self.groups.iter().all(|it| it.share > 0 && !it.servers.is_empty()), "every group needs a `share` above 0 and at least one entry in `servers`");
+        ensure!(
+            self.groups.iter().all(|it| it.share > 0 && !it.servers.is_empty()),
+            "every group needs a `share` above 0 and at least one entry in `servers`"
+        );
         ensure!(
             self.grpc_at.is_none() || self.rate == 0 && self.groups.is_empty(),
             "with `grpc-at`, clients never leave and know all servers, so set `rate` to 0 and remove the groups"

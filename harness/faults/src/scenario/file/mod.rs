@@ -138,7 +138,8 @@ impl Scenario {
             .and_then(|text| Ok(text.into_toml()?))
             .with_context(|| format!("cannot read {}", path.display()))?;
         let name = path.file_stem().map(|it| it.to_string_lossy().into_owned()).unwrap_or_default();
-        let as_written = Self::parse(&name, &text).with_context(|| format!("{} is not a valid scenario", path.display()))?;
+        let as_written =
+            Self::parse(&name, &text).with_context(|| format!("{} is not a valid scenario", path.display()))?;
         if settings.is_empty() {
             return Ok(as_written);
         }

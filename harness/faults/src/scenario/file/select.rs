@@ -55,7 +55,9 @@ impl FromStr for Selector {
         if let Some(service) = text.strip_prefix("owner-of:") {
             return match service.parse() {
                 Ok(service) => Ok(Self::OwnerOf(service)),
-                Err(_) => bail!("{text:?} does not specify a service; write owner-of:0 for the first service of the load"),
+                Err(_) => {
+                    bail!("{text:?} does not specify a service; write owner-of:0 for the first service of the load")
+                }
             };
         }
         if let Some(kind) = text.strip_prefix("kind:") {
@@ -95,8 +97,9 @@ enum Written {
 
 impl<'de> Deserialize<'de> for Selector {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let written = Written::deserialize(deserializer)
-            .map_err(|_| D::Error::custom("a node must be a number from 0 on, or a word in quotes such as \"leader\""))?;
+        let written = Written::deserialize(deserializer).map_err(|_| {
+            D::Error::custom("a node must be a number from 0 on, or a word in quotes such as \"leader\"")
+        })?;
         match written {
             Written::Number(number) => Ok(Self::Number(number)),
             Written::Word(word) => word.parse().map_err(D::Error::custom),
@@ -116,7 +119,10 @@ mod tests {
         for (wrong, told) in [
             ("leadr", "\"leadr\" selects no node; did you mean \"leader\"?"),
             ("kind:tandm", "\"kind:tandm\" is not a kind of node; did you mean \"tandem\"?"),
-            ("owner-of:x", "\"owner-of:x\" does not specify a service; write owner-of:0 for the first service of the load"),
+            (
+                "owner-of:x",
+                "\"owner-of:x\" does not specify a service; write owner-of:0 for the first service of the load",
+            ),
         ] {
             assert_eq!(wrong.parse::<Selector>().unwrap_err().to_string(), told);
         }

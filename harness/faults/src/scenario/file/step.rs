@@ -242,13 +242,22 @@ impl Step {
         let percent = self.percent.unwrap_or(1.0);
         ensure!(percent > 0.0 && percent <= 100.0, "`percent` must be above 0 and at most 100");
         ensure!(self.rate != Some(0), "`rate` must be at least 1 kB/s");
-        ensure!(self.by.is_none_or(|by| by.is_finite() && by.abs() <= 1e9), "`by` must be a duration of at most 1000000000 s, forward or backward");
+        ensure!(
+            self.by.is_none_or(|by| by.is_finite() && by.abs() <= 1e9),
+            "`by` must be a duration of at most 1000000000 s, forward or backward"
+        );
         if let Some(port) = &self.port {
-            ensure!(self.port().is_some(), "there is no port {port:?}; `port` must be \"http\", \"raft\" or \"members\"");
+            ensure!(
+                self.port().is_some(),
+                "there is no port {port:?}; `port` must be \"http\", \"raft\" or \"members\""
+            );
         }
         if let Some(kind) = &self.kind {
             let kind: Kind = kind.parse()?;
-            ensure!(matches!(kind, Kind::Tandem | Kind::Nacos(_)), "{kind} cannot replace a member; `kind` must be tandem or nacos");
+            ensure!(
+                matches!(kind, Kind::Tandem | Kind::Nacos(_)),
+                "{kind} cannot replace a member; `kind` must be tandem or nacos"
+            );
         }
         for action in &self.of {
             let random = [A::Kill, A::Stop, A::Pause, A::Partition, A::BlackHole, A::TransferLeader, A::Delay, A::Loss];

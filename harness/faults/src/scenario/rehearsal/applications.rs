@@ -122,8 +122,8 @@ impl Application {
     async fn end(&mut self, all: &Applications) -> Result<()> {
         self.program.close_input();
         let now = Instant::now();
-        let gaps: Vec<Gap> =
-            serde_json::from_value(self.program.next().await?.saw).context("a client did not print the periods in which its instance was missing")?;
+        let gaps: Vec<Gap> = serde_json::from_value(self.program.next().await?.saw)
+            .context("a client did not print the periods in which its instance was missing")?;
         if let Some(Gap { ago_ms, lacks }) = gaps.iter().find(|it| !all.excuse(it, self.speaks_grpc, now)) {
             let how = if *lacks { "is missing" } else { "is unhealthy" };
             bail!(
