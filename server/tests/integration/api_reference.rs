@@ -20,7 +20,7 @@ Paths lie below the context path, by default `/nacos`. Parameters and responses 
 
 - A permission is needed while [authentication](expose-a-node.md) is on. Setting the first password has rules of its own there.
 - *Operators* and *members* are known by their address or the identity header, also without authentication.
-- *Since* is the first generation of Nacos with the path. `/v3/console` is served at [the console's port](console.md#the-port-of-nacos-3).
+- *Since* is the first generation of Nacos with the path. `/v3/console` is served at [the console's port](console.md#the-console-port-of-nacos-3).
 ";
 
 /// Titles of the sections, each with the beginnings of its paths. The last that fits counts.
