@@ -72,7 +72,7 @@ services:
       # Operator calls from this machine arrive from the bridge's gateway: docs/expose-a-node.md.
       TANDEM_PEER_TRUSTED: ${TRUSTED:-}
 
-  # A further Tandem node, beside a service `tandem` that builds or pulls the image. Parallel builds of one tag can fail.
+  # An additional Tandem node. The service `tandem` builds or pulls its image. Parallel builds of one tag can fail.
   tandem-peer:
     image: ${TANDEM_IMAGE:-tandem-server}
     pull_policy: never

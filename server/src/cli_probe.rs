@@ -99,7 +99,7 @@ mod tests {
             request.starts_with("GET /nacos/v1/console/health/readiness?exclude=database HTTP/1.1\r\n"),
             "{request}"
         );
-        assert!(asked("HTTP/1.1 503 \r\n\r\n").0.unwrap_err().ends_with("answers 503"));
+        assert!(asked("HTTP/1.1 503 \r\n\r\n").0.unwrap_err().ends_with("responded with 503"));
         assert!(asked("").0.unwrap_err().contains("does not respond"));
     }
 

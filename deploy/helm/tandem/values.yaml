@@ -83,7 +83,7 @@ serviceMonitor:
 backup:
   enabled: false
   schedule: "0 3 * * *"
-  # How many backups are kept. The last one of a former cluster, such as one that has lost its data, is kept besides.
+  # How many backups are kept. The last backup of a previous cluster, or from before a loss of data, is kept in addition.
   keep: 7
   # true keeps all.
   keepAll: false

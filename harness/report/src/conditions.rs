@@ -173,7 +173,7 @@ pub(super) fn protocol(results: &Results) -> Option<String> {
     let others = results.targets.iter().filter(|it| it.protocol != first.protocol);
     let others: Vec<String> = others.map(|it| format!("{} on {}", it.protocol, it.target)).collect();
     let others = if others.is_empty() { String::new() } else { format!(" ({})", others.join(", ")) };
-    let speak = format::one_line(&format!("Clients use {}{others}, {login}.", first.protocol), 400);
+    let speak = format::one_line(&format!("Clients speak {}{others}, {login}.", first.protocol), 400);
     Some(speak + &durability(results).unwrap_or_default())
 }
 

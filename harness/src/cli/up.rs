@@ -88,5 +88,5 @@ fn print(cluster: &Cluster) {
         Some(user) => println!("To measure it: NACOS_PASSWORD={user} {command} --user {user}"),
         None => println!("To measure it: {command}"),
     }
-    println!("Press Ctrl-C to stop the cluster.");
+    println!("The cluster keeps running. Ctrl-C ends it.");
 }

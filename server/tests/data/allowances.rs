@@ -117,5 +117,5 @@ fn check_names_the_permissions_and_the_password_that_would_lock_applications_out
 #[test]
 fn an_unknown_name_is_refused() {
     let said = Node::with(&["-Dtandem.auth.allow=default-passwd"]).refusal().unwrap();
-    assert!(said.contains("it takes only default-password, first-password, public-key, regex-permissions"), "{said}");
+    assert!(said.contains("it accepts only default-password, first-password, public-key, regex-permissions"), "{said}");
 }

@@ -190,7 +190,7 @@ fn a_skipped_or_repeated_step_only_delays_it_and_then_tls_and_the_embedded_datab
     nodes[2].start();
     until_finished(&nodes);
     until_filled(&nodes);
-    assert!(nodes[1].run(&["finish"]).contains("has finished"));
+    assert!(nodes[1].run(&["finish"]).contains("is complete"));
     for node in &nodes {
         let beside = std::fs::read_dir(node.data().join("protocol")).unwrap().map(|it| it.unwrap().path());
         let former = beside.into_iter().find(|it| text(it).contains("tandem.before-finish")).unwrap();

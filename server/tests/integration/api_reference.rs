@@ -11,16 +11,18 @@ use tandem_server::http::routes::{self, Caller, Family, Route};
 const ACCEPT: &str = "TANDEM_ACCEPT_API";
 
 const START: &str = "\
-# HTTP API of `tandem-server`
+# HTTP endpoints of `tandem-server`
 
-Generated from the routes in `server/src/http`; [CONTRIBUTING.md](../CONTRIBUTING.md#run-the-checks) has the command.
+This page lists every HTTP route, and who may call it. All paths are relative to the context path, which is `/nacos` by default.
+Parameters and responses are the same as in Nacos, except for the listed [differences](../compat/DIFFERENCES.md).
+[The APIs](use-the-apis.md) has examples.
 
-Paths lie below the context path, by default `/nacos`. Parameters and responses are those of Nacos, except for
-[the differences](../compat/DIFFERENCES.md). [use-the-apis.md](use-the-apis.md) has examples.
+- A permission is required only if [authentication](expose-a-node.md) is enabled. That page also explains who may set the first password.
+- A node recognises *operators* and *members* by their address or by the identity header, even if authentication is disabled.
+- *Since* is the first Nacos generation that has the path.
+- The paths under `/v3/console` are served on [the console port](console.md#the-console-port-of-nacos-3).
 
-- A permission is needed while [authentication](expose-a-node.md) is on. Setting the first password has rules of its own there.
-- *Operators* and *members* are known by their address or the identity header, also without authentication.
-- *Since* is the first generation of Nacos with the path. `/v3/console` is served at [the console's port](console.md#the-console-port-of-nacos-3).
+The page is generated from the routes in `server/src/http`. [CONTRIBUTING.md](../CONTRIBUTING.md#generated-files) has the command.
 ";
 
 /// Titles of the sections, each with the beginnings of its paths. The last that fits counts.
@@ -68,7 +70,7 @@ fn permission(path: &str, Guard { resource, action }: Guard) -> String {
 fn access(route: &Route) -> String {
     match (route.caller, route.guard.map(|guard| permission(route.path, guard))) {
         (Caller::Client, permission) => permission.unwrap_or_else(|| "none".to_owned()),
-        (Caller::Member, None) => "none; only the messages of members count".to_owned(),
+        (Caller::Member, None) => "none; messages from other callers are ignored".to_owned(),
         (Caller::Member, Some(permission)) => format!("members, or {permission}"),
         (Caller::Operator, None) => "operators".to_owned(),
         (Caller::Operator, Some(permission)) => format!("operators; with authentication, {permission}"),

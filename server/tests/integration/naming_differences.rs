@@ -100,7 +100,7 @@ async fn writes_that_need_consensus_are_refused_before_there_is_any() {
     ] {
         let refused = server.ask(&line).await;
         assert_eq!(refused.status(), 500, "{line}");
-        assert!(refused.body.starts_with(&format!("caused: {what} needs consensus")), "{line}: {}", refused.body);
+        assert!(refused.body.starts_with(&format!("caused: {what} needs the Raft group")), "{line}: {}", refused.body);
     }
     assert_eq!(server.ask(&format!("GET {NS}/service?serviceName=p")).await.status(), 500);
     let switches = server.ask(&format!("GET {NS}/operator/switches")).await;

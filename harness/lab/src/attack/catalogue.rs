@@ -521,7 +521,7 @@ pub(crate) const ATTACKS: &[Attack] = &[
     Attack {
         name: "raft-other-log",
         does: "entries of a newer term in the place of committed ones, from a member's host",
-        why: "a member that finds its log contradicted stops for good",
+        why: "a member that finds its log contradicted stops permanently",
         send: Each(|place, turn| {
             let term = i64::try_from(turn).unwrap_or_default() + 1000;
             let meta = EntryMeta { term, r#type: 2, data_len: Some(2) };
@@ -546,7 +546,7 @@ pub(crate) const ATTACKS: &[Attack] = &[
     Attack {
         name: "raft-foreign-write",
         does: "writes to the log by a host that is no member",
-        why: "every one is kept for good by all members; some stop official ones",
+        why: "all members store each write permanently, and some writes stop Nacos members",
         from: Stranger,
         connections: 8,
         send: Same(|_| {

@@ -43,7 +43,7 @@ fn health_is_set_where_no_check_runs_and_a_threshold_in_effect_is_explained() {
     let node = closed_node(&[PASSWORD, super::AS_2_3]);
     let Some(mut tab) = Tab::of_admin(&node) else { return };
     let api = Api::admin(&node);
-    tab.go("settings").shows("#service", "ends after a few minutes").choose("kind", "persistent");
+    tab.go("settings").shows("#service", "is removed after a few minutes").choose("kind", "persistent");
     tab.fill(&[("name", "db"), ("threshold", "0.6")]).act("create");
     tab.fill(&[("cluster", "DEFAULT")]).choose("kind", "NONE").act("check");
     for ip in ["127.0.0.1", "127.0.0.2"] {

@@ -172,7 +172,7 @@ fn a_cluster_shows_its_members_and_every_member_takes_changes() {
     let mut nodes: [Node; 3] = std::array::from_fn(|_| Node { flags: flags.to_vec(), ..Node::new() });
     start_cluster(&mut nodes);
     let Some(mut tab) = Tab::open(&nodes[0]) else { return };
-    tab.shows("#open", "This node is open")
+    tab.shows("#open", "Authentication is disabled")
         .follow("", "Cluster")
         .comes_to_show("#up", "3 / 3")
         .comes_to_show("#replicas", "agree");
