@@ -218,7 +218,7 @@ fn new_members_wait_for_the_one_that_may_have_data() {
     nodes[0].publish("app", "kept");
     nodes[0].kill();
     list_members(&nodes);
-    let late = format!("127.0.0.1:{} must run", nodes[0].port);
+    let late = format!("127.0.0.1:{} must be running", nodes[0].port);
     nodes[1..].iter_mut().for_each(|node| _ = node.start());
     for node in &nodes[1..] {
         node.until("it names the member", |node| node.log().contains(&late));

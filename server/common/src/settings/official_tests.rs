@@ -141,7 +141,7 @@ fn a_file_that_cannot_be_read_is_named_with_line_and_cause() {
     for (name, bytes, said) in [
         (PROPERTIES, [b"a=1\n".to_vec(), utf16(on)].concat(), "line 2: it contains NUL bytes"),
         (PROPERTIES, [utf16("\u{feff}a=1\n"), on.into()].concat(), "line 2: it is not UTF-8"),
-        (PROPERTIES, b"\xff\xfe\0\0a\0\0\0".to_vec(), "line 1: it has NUL bytes"),
+        (PROPERTIES, b"\xff\xfe\0\0a\0\0\0".to_vec(), "line 1: it contains NUL bytes"),
         (PROPERTIES, b"\ndb.password=\xc3\xdc\xc2\xeb".to_vec(), "line 2: it is not UTF-8"),
         (PROPERTIES, b"\ndb.password=p\xe4ss".to_vec(), "line 2: it is not UTF-8: save the file as UTF-8"),
         (PROPERTIES, utf16(on), "line 1: it contains NUL bytes, so it may be UTF-16 without a byte order mark"),

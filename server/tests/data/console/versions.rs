@@ -52,9 +52,9 @@ fn the_list_of_agents_forgets_a_deleted_version() {
     tab.act("store").shows("#error", "The URL of an agent").fill(&[("url", "http://agent.test")]).act("store");
     tab.press("#new").fill(&[("number", "2"), ("description", "deleted")]).act("store");
     tab.act("delete-version")
-        .shows("li", "get none")
+        .shows("li", "get nothing")
         .confirm()
-        .shows("#no-latest", "get none")
+        .shows("#no-latest", "get nothing")
         .keep_picture("no-latest");
     assert_eq!(tab.go("agents").text("tbody td"), "\n1\nkept");
     assert_eq!(api.data("/v3/admin/ai/a2a/list", &[("search", "blur")])["pageItems"][0]["description"], "kept");
