@@ -84,7 +84,7 @@ mod tests {
             ),
             (Box::new(|x| 0.2 * x), "linear (exponent 1.0; 1.0 to 1.0 between adjacent points)"),
             (Box::new(|x| x * x), "grows quadratically (exponent 2.0; 2.0 to 2.0 between adjacent points)"),
-            (Box::new(|x| 5.0 / x), "falls (exponent -1.0, between neighbours -1.0 to -1.0)"),
+            (Box::new(|x| 5.0 / x), "falls (exponent -1.0; -1.0 to -1.0 between adjacent points)"),
         ] {
             assert_eq!(words(figure), expected);
         }

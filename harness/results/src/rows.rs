@@ -147,7 +147,7 @@ mod tests {
         rows.add("t", 0, Observation { errors: 4, notes: vec!["refused".into()], ..observation(&[]) });
         assert!(rows.measurements().is_empty());
         let skipped = rows.without_values().remove(0);
-        assert_eq!(skipped.what, "load-query at t, rate 5");
+        assert_eq!(skipped.what, "load-query on t, rate 5");
         assert_eq!(skipped.reason, "no value, 4 errors: refused");
     }
 

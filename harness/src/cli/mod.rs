@@ -49,18 +49,19 @@ Examples:
   tandem conform http://127.0.0.1:8848      Test the API of a running server
   tandem fault kill-and-restart 3xtandem    Kill a node under load
 
+Exit codes: 0 pass, 1 fail, 2 no verdict or could not run.";
+
+const TARGET_SYNTAX: &str = "\
 A target is a cluster that the harness starts, or the URLs of a running cluster:
   [Nx]tandem[@COMMIT], [Nx]nacos[@VERSION], [Nx]rnacos, [Nx]docker:IMAGE
   http[s]://HOST:PORT[/CONTEXT][?grpc=PORT],...
 N is the number of nodes, and + builds a mixed cluster, as in 2xnacos+tandem. The default
 Nacos version is 2.3.2. Add /tuned to turn off the delays of Nacos, /logins to enable
-authentication, /database to use MariaDB, or /grpc, /v1, /v2 or /v3 to choose a protocol.
-
-Exit codes: 0 pass, 1 fail, 2 no verdict or could not run.";
+authentication, /database to use MariaDB, or /grpc, /v1, /v2 or /v3 to choose a protocol.";
 
 /// Run the same load, faults and API requests against Tandem and Nacos, and report how they differ.
 #[derive(Debug, Parser)]
-#[command(name = "tandem", after_help = EXAMPLES)]
+#[command(name = "tandem", after_help = EXAMPLES, after_long_help = format!("{TARGET_SYNTAX}\n\n{EXAMPLES}"))]
 struct Cli {
     #[command(subcommand)]
     command: Command,

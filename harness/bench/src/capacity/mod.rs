@@ -388,7 +388,10 @@ mod tests {
             ending(search, None).starts_with("the search reached its time limit, so the capacity is a lower bound")
         );
         search.tried(1050, false);
-        assert_eq!(ending(search, Some(&(1050, slow))), "ended at 1050 instances: heartbeats took 200 ms at p99");
+        assert_eq!(
+            ending(search, Some(&(1050, slow))),
+            "the search ended at 1050 instances: heartbeats took 200 ms at p99"
+        );
         let says = ending(search, Some(&(1050, late)));
         assert!(says.contains("because of the load generator") && says.ends_with("a lower bound"), "{says}");
         let mut single = Search::only(5);

@@ -171,7 +171,7 @@ fn for_a_rate_more_is_better_also_when_the_reference_is_above_the_line() {
     scale(&mut new, "load-query", "p50", true, 2.0);
     let comparison = against(&new, &old, 0.1).unwrap();
     assert_eq!(comparison.of(Move::Worse).len(), 1);
-    assert!(comparison.of(Move::Worse)[0].contains(&format!(", {TANDEM} over {NACOS}: ")));
+    assert!(comparison.of(Move::Worse)[0].contains(&format!(", {TANDEM} relative to {NACOS}: ")));
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn ratios_are_not_judged_when_a_generator_fell_behind() {
         comparison
             .markdown()
             .unwrap()
-            .contains("Ratios were not compared: in the new run the load generator fell behind")
+            .contains("Ratios were not compared: the load generator fell behind in the new run")
     );
 }
 
@@ -208,9 +208,9 @@ fn unaligned_runs_are_refused_with_the_reason() {
     };
     assert_eq!(
         refused(|it| it.run.profile = "full".into()),
-        "the runs are not comparable: the profile was `quick` then and is `full` now"
+        "the runs are not comparable: the profile was `quick` in the baseline and is `full` in the new run"
     );
-    assert!(refused(|it| it.run.host.cores = 8).contains("cores was `2` then and is `8` now"));
+    assert!(refused(|it| it.run.host.cores = 8).contains("cores was `2` in the baseline and is `8` in the new run"));
     assert!(refused(|it| it.targets.truncate(2)).contains("list of targets"));
     assert!(refused(|it| it.conformance.as_mut().unwrap().reference = "recordings/1.4.1".into()).contains("reference"));
 }

@@ -64,7 +64,7 @@ fn a_missing_permission_check_and_a_lost_deletion_come_before_frequent_differenc
     assert_in_order(super::html(&results).split("What to fix first").nth(1).unwrap(), &all);
     let page = markdown(&results);
     let first_page = page.split("What stops working").nth(1).unwrap().split("###").next().unwrap();
-    assert_in_order(first_page, &[&worst[..], &["Other causes: 20 further requests"]].concat());
+    assert_in_order(first_page, &[&worst[..], &["Other causes: 20 more requests"]].concat());
     assert_in_order(
         first_page,
         &["Of 43 requests, 42 get", "0 of the 41", "Another 40 of these requests", "2 of the 2"],

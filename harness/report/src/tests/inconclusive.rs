@@ -36,7 +36,7 @@ fn a_large_gain_or_loss_without_steady_rounds_is_not_said_to_stay_the_same() {
     let mut results = collapse();
     let publishes = |results: &Results| {
         let not_judged = listed(results, "What could not be compared");
-        not_judged.lines().find(|line| line.contains("Publishes")).unwrap().to_owned()
+        not_judged.lines().find(|line| line.contains("Configuration publish")).unwrap().to_owned()
     };
     assert_eq!(listed(&results, "What stays about the same"), "");
     assert!(publishes(&results).contains("better in every round"));

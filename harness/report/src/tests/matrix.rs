@@ -44,7 +44,7 @@ fn a_violation_is_a_finding_once_a_second_undisturbed_run_has_it() {
 #[test]
 fn a_cell_without_a_run_has_the_reason() {
     let mut results = run(None);
-    results.skipped.push(Skipped { what: "s at u".into(), reason: "it has no database".into() });
+    results.skipped.push(Skipped { what: "s on u".into(), reason: "it has no database".into() });
     let cell = Matrix::of(std::slice::from_ref(&results)).verdict("s", "u");
     assert_eq!([cell.text, cell.note], ["not run", "it has no database"]);
 }
@@ -52,7 +52,7 @@ fn a_cell_without_a_run_has_the_reason() {
 #[test]
 fn what_a_product_does_not_offer_is_not_supported() {
     let mut results = run(None);
-    results.skipped.push(Skipped { what: "s at u".into(), reason: "not supported: it has no locks".into() });
+    results.skipped.push(Skipped { what: "s on u".into(), reason: "not supported: it has no locks".into() });
     results.faults[0].outcome = Outcome::Skip;
     results.faults[0].unsupported = "its manual rules this out".into();
     let matrix = Matrix::of(std::slice::from_ref(&results));

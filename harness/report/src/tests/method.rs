@@ -14,7 +14,7 @@ fn section(results: &Results, title: &str) -> String {
 #[test]
 fn a_run_at_saturation_describes_no_open_loop() {
     let method = section(&released("7834b002-20270109-030712-load"), "Method");
-    assert!(method.contains("Saturation") && !method.contains("in an open loop"), "{method}");
+    assert!(method.contains("at saturation") && !method.contains("in an open loop"), "{method}");
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn an_open_loop_has_the_lag_of_its_generator_where_the_method_says() {
     assert!(method.contains("in an open loop") && method.contains("is shown below the table of figures"), "{method}");
     let lag = crate::format::value(results.run.load.generator_lag_p99_ms.unwrap(), "ms");
     let figures = section(&results, "Figures");
-    assert!(figures.lines().any(|line| line.contains("Generator") && line.contains(&lag)), "{figures}");
+    assert!(figures.lines().any(|line| line.contains("load generator") && line.contains(&lag)), "{figures}");
 }
 
 #[test]

@@ -67,7 +67,9 @@ fn releases_for_some_clients_are_shown_and_never_end_in_silence() {
     tab.browser.eval("document.querySelector('[name=desc]').value = ''");
     tab.act("review").shows("#reach .warn", "0 / 2").act("publish").shows("#beta", "127.0.0.2,127.0.0.3");
     tab.go(&editor).fill(&[("content", "next"), ("beta", "127.0.0.1")]).act("review");
-    tab.shows("#review .warn", "ends the current beta release, which is for: 127.0.0.2,127.0.0.3").browser.click("summary");
+    tab.shows("#review .warn", "ends the current beta release, which is for: 127.0.0.2,127.0.0.3")
+        .browser
+        .click("summary");
     tab.fill(&[("gray", "first"), ("rule", "zone=east")]).act("review").shows("#error", "either a rule or beta");
     tab.browser.eval("document.querySelector('[name=beta]').value = ''");
     tab.act("review").act("publish").shows("#done", "some clients");

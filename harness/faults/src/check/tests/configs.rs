@@ -59,7 +59,11 @@ fn an_acknowledged_configuration_is_lost_or_changed() {
 
 #[test]
 fn a_refused_configuration_is_served_at_the_end_or_for_a_while() {
-    fails(&tale(Outcome::Failed, &[THERE; 3]), &[Check::NoRefusedConfig], "answers \"Failed\" to \"a=1\" at 31.000 s");
+    fails(
+        &tale(Outcome::Failed, &[THERE; 3]),
+        &[Check::NoRefusedConfig],
+        "responds with \"Failed\" to \"a=1\" at 31.000 s",
+    );
     let mut for_a_while = tale(Outcome::Failed, &[None; 3]);
     for_a_while.others.push(read(1, 1, 32, THERE));
     fails(&for_a_while, &[Check::NoRefusedConfig], "node 1 (tandem) reads \"a=1\" at 32.000 s");

@@ -18,7 +18,7 @@ fn verdict(name: &str, check: Check, mut events: Vec<Event>) -> (Verdict, String
     (header.answered_min, header.writes_within_us) = (Some(0.5), 8 * S);
     let judgement = judge(&events).unwrap();
     // Where every write is left open, so are those before the fault.
-    assert!(judgement.unready.iter().all(|reason| reason.contains("unwell")), "{:?}", judgement.unready);
+    assert!(judgement.unready.iter().all(|reason| reason.contains("unhealthy")), "{:?}", judgement.unready);
     let finding = judgement.finding(check).unwrap();
     assert!(finding.is_demanded && (!judgement.unready.is_empty() || judgement.verdict == finding.verdict));
     (finding.verdict, finding.says().unwrap_or_default())

@@ -54,7 +54,7 @@ fn a_cluster_that_is_unwell_before_the_fault_has_no_verdict() {
     for (tale, problem) in [
         (Tale { others: (10..70).map(refused).collect(), ..lost.clone() }, "10 of 10 writes of the probe failed"),
         (Tale { silent: vec![(0, 0, 25)], ..lost.clone() }, "node 0 (tandem) responded to no query"),
-        (Tale::lying(1, 5, 0, 90, false), "node 1 (tandem) lacked 1 of the live instances"),
+        (Tale::lying(1, 5, 0, 90, false), "node 1 (tandem) was missing 1 of the live instances"),
     ] {
         let fault = recorded(&tale);
         assert_eq!(fault.outcome, Outcome::Error, "{problem}");

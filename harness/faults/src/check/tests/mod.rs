@@ -310,7 +310,10 @@ fn a_zombie() {
     let tale = Tale { fault: "pause", ..tale };
     fails(&tale, &[Check::NoZombie], "instance 11, whose client was last active at 25.005 s");
     let says = judged(&tale).finding(Check::NoZombie).unwrap().says().unwrap();
-    assert!(says.contains("is listed by node 0 (tandem) at 60.253 s") && says.ends_with("gone by 60.005 s"), "{says}");
+    assert!(
+        says.contains("is listed by node 0 (tandem) at 60.253 s") && says.ends_with("removed by 60.005 s"),
+        "{says}"
+    );
     assert_eq!(judged(&Tale::lying(2, 11, 50, 64, true)).verdict, Verdict::Pass);
     fails(&Tale::lying(2, 11, 50, 90, true), &[Check::Agreement, Check::NoZombie], "lists instance 11");
 }

@@ -201,7 +201,7 @@ fn writes_in_different_orders_at_two_nodes() {
     fails(
         &tale,
         &[LinearizableWrites, LinearizableReads],
-        "node 0 (tandem) reads 4 and then 5, node 1 (tandem) 5 and then 4",
+        "node 0 (tandem) reads 4 and then 5, but node 1 (tandem) reads 5 and then 4",
     );
 }
 

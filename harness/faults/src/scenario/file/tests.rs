@@ -157,7 +157,7 @@ fn an_unknown_scenario_brings_the_nearest() {
 
 #[test]
 fn the_examples_of_the_documentation_are_scenarios() {
-    for page in ["../../docs/faults.md", "../compat/cases/faults/README.md"] {
+    for page in ["../../docs/faults.md", "../../docs/scenario-files.md"] {
         let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).expect(page);
         let example = text.split("```toml\n").nth(1).and_then(|it| it.split("```").next()).expect("an example");
         Scenario::parse("example", example).unwrap_or_else(|error| panic!("{page}: {error:#}"));
