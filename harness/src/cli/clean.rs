@@ -26,7 +26,7 @@ const NAMED_MAX: usize = 5;
 /// Do not run it while a benchmark is running. Exits with 1 if some data remains.
 #[derive(Debug, Args)]
 pub(super) struct CleanArgs {
-    /// The cluster, written as in the killed run: http://host1:8848,http://host2:8848
+    /// The URLs that the killed run used, without a NAME= label: http://host1:8848,http://host2:8848
     #[arg(value_name = "URL")]
     target: TargetSpec,
     #[command(flatten)]

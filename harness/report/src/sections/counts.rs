@@ -111,7 +111,7 @@ fn table(subject: &str, server: &Server<'_>) -> Table {
     let open = if server.is_informative { "changed" } else { "unexplained" };
     Table::new(
         &[subject],
-        &["same (Nacos accepts)", "same (Nacos refuses)", "intentional", "known", open, "not tested"],
+        &["same (accepted)", "same (refused)", "intentional", "known", open, "not tested"],
     )
 }
 

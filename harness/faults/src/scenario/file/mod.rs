@@ -1,5 +1,5 @@
 //! Reads scenario files: those of `compat/cases/faults`, and a user's own. The format is described in
-//! `compat/cases/faults/README.md`.
+//! `docs/scenario-files.md`.
 //!
 //! A scenario does not depend on the target: nodes are named by their role (`leader`, `owner-of:0`), so that the same
 //! file runs at every target. Invalid scenarios are refused when the file is read, with an error of one sentence.
