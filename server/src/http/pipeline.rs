@@ -375,6 +375,9 @@ pub(super) fn is_publication(path: &str) -> bool {
         || later::LIBRARY_CONTENTS.contains(&path)
 }
 
+/// The routes from which a starting member loads the instances of HTTP clients and of gRPC clients.
+const INSTANCE_SNAPSHOTS: [&str; 2] = ["/v1/ns/distro/datums", "/v1/ns/distro/tandem/clients"];
+
 /// The official `TrafficReviseFilter`: refuses limited URLs, and requests that the present status does not admit.
 fn traffic(node: &Node, request: &Request) -> Option<Response> {
     let switches = node.switches.get();
@@ -393,8 +396,11 @@ fn traffic(node: &Node, request: &Request) -> Option<Response> {
         refusal.body = "this node does not receive the instances of the other members: use another node".into();
         return Some(refusal);
     }
-    // A node that is not admitted yet neither takes the data of members nor gives any out.
-    if node.is_admitted() && status.admits(request.method == Method::GET, is_of_member) {
+    // A node that is not admitted yet accepts no data from members. It still hands out the instances that it has carried
+    // through `tandem-server finish`, because the other members would otherwise serve empty lists.
+    let loads_instances = || is_of_member() && INSTANCE_SNAPSHOTS.contains(&request.path.as_str());
+    let may_take_part = node.is_admitted() || loads_instances();
+    if may_take_part && status.admits(request.method == Method::GET, is_of_member) {
         return None;
     }
     Some(refusal(node))
