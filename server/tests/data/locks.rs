@@ -10,7 +10,7 @@ use tandem_test_support::mariadb::MariaDb;
 use super::clients::{Api, PASSWORD, Sdk, closed_node};
 use super::finish::until_finished;
 use super::moving::on_mysql;
-use super::node::{Node, cluster_with, standalone_with, start_cluster};
+use super::node::{KEY, Node, cluster_with, standalone_with, start_cluster};
 
 pub(super) const GRPC: &str = "-Dtandem.grpc=true";
 const LONG_MS: i64 = 1_000_000;
@@ -40,8 +40,9 @@ pub(super) fn served_sdk(node: &Node) -> Sdk {
 }
 
 fn cluster_of(version: &str, server: &MariaDb) -> [Node; 3] {
+    let key = format!("-Dnacos.core.auth.plugin.nacos.token.secret.key={KEY}");
     let flags =
-        [on_mysql(server, "locks"), vec![format!("-Dtandem.cluster.nacos={version}"), GRPC.to_owned()]].concat();
+        [on_mysql(server, "locks"), vec![format!("-Dtandem.cluster.nacos={version}"), GRPC.to_owned(), key]].concat();
     let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), ..Node::new() });
     start_cluster(&mut nodes);
     nodes

@@ -80,7 +80,16 @@ fn a_cluster_uses_its_url_unless_it_has_embedded_data() {
     nodes[2].kill();
     std::fs::remove_dir_all(nodes[2].data()).unwrap();
     nodes.iter_mut().for_each(|node| node.flags = flags.clone());
-    start_cluster(&mut nodes);
+    for node in &mut nodes[..2] {
+        node.kill();
+        node.start();
+    }
+    nodes[..2].iter().for_each(Node::until_ready);
+    let refusal = nodes[2].refusal().unwrap();
+    assert!(refusal.contains("remove db.url"), "{refusal}");
+    // With the difference permitted, the node gets the embedded data, and restarts to serve it.
+    nodes[2].flags.push("-Dtandem.cluster.tolerate=database".to_owned());
+    nodes[2].start();
     for node in &nodes {
         node.until_serves("app", "embedded");
         assert!(

@@ -82,16 +82,20 @@ pub(super) async fn compare_by_behaviour(own: Own<'_>, member: &Seen, version: O
     findings
 }
 
-pub(super) async fn compare_by_profile(own: Own<'_>, address: &str, profile: &Profile) -> Vec<Finding> {
+pub(super) fn compare_by_profile(own: Own<'_>, address: &str, profile: &Profile) -> Vec<Finding> {
     let mut findings = Vec::from_iter(compare_logins(own, address, profile.logins, profile.version()));
-    // A node whose clients need no login may have a random key.
-    if own.settings.auth.is_enabled && profile.logins.clients == Some(true) {
+    // A node whose clients need no login may have a random key, except in a cluster of Nacos 3.
+    let clients_log_in = own.settings.auth.is_enabled && profile.logins.clients == Some(true);
+    if clients_log_in || operators_share_tokens(own, profile.logins, is_of_nacos_3(profile.version())) {
         findings.extend(profile.accepts_token.map(|is_same_key| key_finding(own, address, is_same_key)));
-    } else if own.settings.compat.member_of().is_some() {
-        let is_of_3 = is_of_nacos_3(profile.version());
-        findings.extend(probe_signing_key(own, own.ask(address), profile.logins, is_of_3).await);
     }
     findings
+}
+
+/// Whether operators must log in on both nodes of a Nacos 3 cluster, whose members must accept each other's tokens.
+fn operators_share_tokens(own: Own<'_>, there: Logins, is_of_3: bool) -> bool {
+    let is_member = own.settings.compat.member_of().is_some();
+    is_of_3 && is_member && own.settings.auth.closes_operator_api() && there.operators == Some(true)
 }
 
 /// The worst difference in who must log in. `None` if the member has shown nothing.
@@ -147,7 +151,7 @@ async fn probe_signing_key(own: Own<'_>, asked: Asked<'_>, there: Logins, is_of_
     let auth = &own.settings.auth;
     let path = if auth.is_enabled && there.clients == Some(true) {
         if is_of_3 { OF_CLIENTS_3 } else { OF_CLIENTS }
-    } else if is_of_3 && own.settings.compat.member_of().is_some() && auth.closes_operator_api() && there.operators? {
+    } else if operators_share_tokens(own, there, is_of_3) {
         OF_OPERATORS_3
     } else {
         return None;

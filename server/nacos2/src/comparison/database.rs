@@ -5,6 +5,7 @@ use serde_json::Value;
 use tandem_common::compat::{Behaviour, Version};
 use tandem_common::peers::client::encode;
 use tandem_common::settings::exceptions::Topic;
+use tandem_common::settings::storage::Choice;
 use tandem_database::{Database, sql};
 
 use super::mark::{self, MarkTest};
@@ -83,6 +84,14 @@ pub(super) async fn compare_by_profile(own: Own<'_>, address: &str, profile: &Pr
         (Storage::Embedded, Storage::Embedded) => return Some(vec![Finding::Agrees(Topic::Database)]),
         (Storage::Embedded, Storage::Server) => {
             return other_database("uses a database server, but this node does not");
+        }
+        // The member may have the same settings: without a platform, a node with embedded data does not use its db.url.
+        (Storage::Server, Storage::Embedded) if own.settings.storage_choice == Choice::Implied => {
+            let text = format!(
+                "the member {address} uses the embedded database, but this node would use the database in db.url: \
+                 remove db.url, or set spring.datasource.platform=derby"
+            );
+            return Some(vec![Finding::differs(Topic::Database, Effect::Refusal, text)]);
         }
         (Storage::Server, Storage::Embedded) => {
             return other_database("uses the embedded database, but this node uses a database server");

@@ -152,7 +152,7 @@ impl<'a> Own<'a> {
         let version = profile.version()?;
         let mut findings = database::compare_by_profile(self, address, profile).await?;
         findings.push(self.compare_version(address, version));
-        findings.extend(access::compare_by_profile(self, address, profile).await);
+        findings.extend(access::compare_by_profile(self, address, profile));
         if self.settings.compat.member_of().is_some() {
             findings.extend(self.findings_of_nacos_2(&survey::ask(self.settings, address).await?).await);
         }
