@@ -198,7 +198,7 @@ impl From<DescribeError> for Failure {
 impl From<ServiceError> for Failure {
     fn from(error: ServiceError) -> Self {
         match error {
-            ServiceError::Exists => Failure::invalid("This service exists already.", "此服务已存在。"),
+            ServiceError::Exists => Failure::invalid("This service already exists.", "此服务已存在。"),
             ServiceError::Unknown => Failure::unregistered(),
             ServiceError::InUse => Failure::invalid(
                 "This service has instances. Remove them or stop their clients first.",
@@ -212,7 +212,7 @@ impl From<ServiceError> for Failure {
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         match refusal {
-            Refusal::UserExists(name) => Failure::invalid("This user exists already.", "该用户已存在。").about(&name),
+            Refusal::UserExists(name) => Failure::invalid("This user already exists.", "该用户已存在。").about(&name),
             Refusal::NoUser(name) | Refusal::NoUserForRole(name) => {
                 Failure::invalid("There is no such user.", "该用户不存在。").about(&name)
             }

@@ -76,15 +76,15 @@ pub enum Command {
     EnableAuth(enable_auth::EnableAuth),
     /// Copy namespaces, configurations and persistent instances from a running Nacos; exit with 1 if something differs
     Migrate(migrate::Migrate),
-    /// Write the persistent data of a running or stopped node into a backup file
+    /// Back up the persistent data of a running or stopped node
     Backup(backup::Backup),
-    /// Restore a backup to a stopped node; the other members then start empty and fetch the data from it
+    /// Restore a backup to a stopped node
     Restore(restore::Restore),
     /// Verify a backup or the data of a stopped node, and summarise its contents; exit with 1 if it is damaged
     Inspect(inspect::Inspect),
     /// Turn a stopped node into a single-member cluster, to recover from a lost quorum, new addresses or damaged files
     Recover(recover::Recover),
-    /// Reset a user's password; run this on the host of a running or stopped node
+    /// Reset a user's password, on the host of a node
     ResetPassword(reset_password::ResetPassword),
     /// Complete the migration from Nacos 2.x or 3.x; Nacos nodes cannot rejoin afterwards
     Finish(finish::Finish),

@@ -107,7 +107,7 @@ fn nothing_is_overwritten_unless_told() {
     let (before, bytes) = (files(&node.data()), fs::read(&file).unwrap());
     fs::write(&cut, &bytes[..bytes.len() - 80]).unwrap();
     refused(&node, &["restore", text(&file)], "--force");
-    refused(&node, &["restore", text(&cut), "--force"], "cut short");
+    refused(&node, &["restore", text(&cut), "--force"], "truncated");
     refused(&Node::new(), &["backup", text(&cut), "--force"], "--from");
     assert!(files(&node.data()) == before);
     assert_eq!([&file, &cut, &node.data()].map(|path| tool(&["inspect", text(path)], &[]).0), [0, 1, 0]);

@@ -92,7 +92,7 @@ fn a_wrong_release_changes_nothing_and_says_why() {
     (0..10).for_each(|number| released(&admin, &format!("n{number}"), "a=b", 0, "gray"));
     let before = listed(&admin);
     for (name, rule, part) in
-        [("n0", "a!=b", "is not a valid term"), ("beta", "a=b", "belong to"), ("n10", "a=b", "at most 10")]
+        [("n0", "a!=b", "is not a valid term"), ("beta", "a=b", "are reserved for"), ("n10", "a=b", "at most 10")]
     {
         let (status, said) = release(&admin, name, rule, 0, "other");
         assert!(status == 400 && said.contains(part), "{said}");

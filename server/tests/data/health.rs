@@ -71,7 +71,7 @@ fn a_member_that_is_cut_off_sheds_its_clients_and_returns(kind: &Kind) {
     let mut sdk = Sdk::connect(&anybody(behind), "shop");
     raft.switch();
     other.store("app", "new");
-    shows(behind, "cut_off", "cut off");
+    shows(behind, "cut_off", "cannot reach the Raft leader");
     assert!(behind.log().lines().any(|line| line.contains("WARN") && line.contains("cut_off")), "{}", behind.log());
     assert_eq!((behind.get(PROBE).0, behind.metric("tandem_ready")), (500, Some(0.0)));
     // Lists are still served, and configurations only from a database server.

@@ -83,7 +83,7 @@ impl Write {
         let (status, said) =
             node.call(&format!("{method} {path}"), &[&[FORM], header].concat().join("\r\n"), form.as_bytes());
         let said = String::from_utf8_lossy(&said);
-        let is_clear = ["over ", "has 1 to", "at most", "may have", "more than", "too long", "Too Large", "length"]
+        let is_clear = ["over ", "have 1 to", "at most", "may have", "more than", "too long", "Too Large", "length"]
             .iter()
             .any(|it| said.contains(it));
         assert!(

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::foreign::serve;
-use super::node::{KEY, Node, standalone, text, tool};
+use super::node::{KEY, Node, standalone, standalone_with, text, tool};
 
 fn url(node: &Node) -> String {
     format!("http://127.0.0.1:{}", node.port)
@@ -95,7 +95,7 @@ fn a_second_run_follows_the_source_and_names_what_is_gone_there() {
 
 #[test]
 fn an_unhealthy_instance_of_a_service_without_settings_stays_unhealthy() {
-    let (source, target) = (standalone(), standalone());
+    let [source, target] = [(); 2].map(|()| standalone_with(vec!["-Dtandem.compat=2.3".to_owned()]));
     source.write("POST /v1/ns/instance", "serviceName=db&ip=127.0.0.9&port=1&ephemeral=false&healthy=false");
 
     let (code, said) = tool(&["migrate", "--from", &url(&source), "--to", &url(&target)], &[]);

@@ -83,7 +83,17 @@ pub(super) fn start_cluster(nodes: &mut [Node]) {
     for node in &mut *nodes {
         node.start();
     }
-    nodes.iter().for_each(Node::until_ready);
+    // The others wait for a member that has exited, so its log is the one that explains the failure.
+    until_ok(PATIENCE, || {
+        for node in &mut *nodes {
+            assert_eq!(node.exit_code(), None, "a member has exited\n{}", node.log());
+        }
+        if nodes.iter().all(Node::is_ready) {
+            return Ok(());
+        }
+        let logs: Vec<String> = nodes.iter().map(Node::log).collect();
+        Err(format!("all members are ready\n{}", logs.join("\n")))
+    });
 }
 
 pub(super) fn cluster() -> [Node; 3] {

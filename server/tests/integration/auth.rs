@@ -35,6 +35,7 @@ const UNSIGNED: &str = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJuYWNvcyIsImV4cCI6OTk5OTk5
 /// Recorded calls that are answered otherwise on purpose, with the status here and the row of compat/DIFFERENCES.md.
 const KEPT: &[(&str, u16, &str)] = &[
     ("cors-get", 403, "A14"),
+    ("a-ns-show-noauth", 200, "A23"),
     ("a-identity-users", 403, "A3"),
     ("a-users-trailing-slash", 403, "A2"),
     ("a-users-create-trailing-slash", 403, "A2"),
@@ -403,7 +404,9 @@ async fn permission_is_needed_for_every_configuration_of_a_request() {
             format!(r#"[{{"cfgId":"{secret}","dataId":"copy","group":"G"}}]"#),
             403,
         ),
-        (format!("DELETE /nacos/v1/cs/configs?delType=ids&tenant=own&ids={secret}"), form, String::new(), 403),
+        (format!("DELETE /nacos/v1/cs/configs?delType=ids&tenant=other&ids={secret}"), form, String::new(), 403),
+        // This deletes nothing, because the namespace has no such id.
+        (format!("DELETE /nacos/v1/cs/configs?delType=ids&tenant=own&ids={secret}"), form, String::new(), 200),
         (format!("DELETE /nacos/v1/cs/configs?delType=ids&tenant=own&ids={mine}"), form, String::new(), 200),
     ] {
         let answer = server.send(&line, &[&user, header], &body).await;

@@ -55,6 +55,8 @@ static OPEN: LazyLock<RegexSet> = LazyLock::new(|| {
         "GET /v1/ns/(operator|ops)/(cluster/state|distro/server|distro/status|push/state|server/status|servers)",
         "GET /(v1|v2)/ns/(operator|ops)/(metrics|switches)",
         "GET /(v1/console/namespaces|v2/console/namespace/list)",
+        // What members and commands ask before they can log in: the kind of settings, and random ids.
+        "GET /v1/core/(cluster/tandem/profile|ops/tandem/identity)",
         // Without effect.
         "[A-Z]+ (/nacos)?/v1/ns/raft/[a-z/]+",
         "PUT /v1/(cs/ops|ns/ops|ns/operator)/log",

@@ -109,10 +109,7 @@ fn effects(sum: &Sum, reference: &str) -> Option<String> {
 
 fn table(subject: &str, server: &Server<'_>) -> Table {
     let open = if server.is_informative { "changed" } else { "unexplained" };
-    Table::new(
-        &[subject],
-        &["same (accepted)", "same (refused)", "intentional", "known", open, "not tested"],
-    )
+    Table::new(&[subject], &["same (accepted)", "same (refused)", "intentional", "known", open, "not tested"])
 }
 
 fn row(name: &str, sum: &Sum, server: &Server<'_>) -> Vec<Cell> {

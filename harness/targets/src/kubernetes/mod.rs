@@ -107,6 +107,6 @@ mod tests {
         assert_eq!(image("nacos@2.3.2").unwrap(), "nacos/nacos-server:v2.3.2");
         assert_eq!(image("docker:a/b:1").unwrap(), "a/b:1");
         assert!(image("tandem").unwrap_err().contains("--tandem-image"));
-        assert!(image("rnacos").unwrap_err().starts_with("no Kubernetes image for rnacos"));
+        assert!(image("rnacos").unwrap_err().starts_with("there is no Kubernetes image for rnacos"));
     }
 }

@@ -15,7 +15,7 @@ const ABOUT_SETTINGS: &str = "A node accepts the settings of Nacos, including th
 #[derive(Debug, Clone, Default, Parser)]
 #[command(name = "tandem-server", version, disable_help_subcommand = true, after_help = ABOUT_SETTINGS)]
 pub struct Flags {
-    /// Home directory, which contains conf/ and data/ [default: ~/nacos]
+    /// Home directory [default: ~/nacos]
     #[arg(long, value_name = "DIR")]
     pub home: Option<String>,
     /// HTTP port
@@ -27,7 +27,7 @@ pub struct Flags {
     /// Address to listen on
     #[arg(long, value_name = "IP")]
     pub address: Option<String>,
-    /// Mode: standalone or cluster [default: cluster if members or a database URL are configured]
+    /// Mode: standalone or cluster [default: detected]
     #[arg(long, short, value_name = "MODE")]
     pub mode: Option<String>,
     /// Member addresses, comma-separated; used if conf/cluster.conf does not exist
@@ -42,10 +42,10 @@ pub struct Flags {
     /// Log level: error, warn, info, debug, trace, or a level per module such as info,tandem_distro=debug
     #[arg(long, value_name = "LEVEL")]
     pub log_level: Option<String>,
-    /// Check whether the node with these settings is ready, and exit with 0 if it is
+    /// Exit with 0 if the node is ready
     #[arg(long)]
     pub health: bool,
-    /// Set a property, as with the -D option of java; can be repeated
+    /// Set a property, as with the -D option of java
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub define: Vec<String>,
     /// The values of keys that no source has.

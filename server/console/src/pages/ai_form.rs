@@ -127,7 +127,7 @@ impl Fields {
                 ))
             }
             _ if versions.contains(&number) => {
-                Err(Failure::invalid("This version exists already.", "该版本已存在。").about(number))
+                Err(Failure::invalid("This version already exists.", "该版本已存在。").about(number))
             }
             _ => Ok(()),
         }

@@ -47,7 +47,7 @@ fn a_service_is_created_checked_described_emptied_and_deleted() {
     tab.choose("kind", "HTTP")
         .fill(&[("headers", "Host:shop:8080|Accept")])
         .act("check")
-        .shows("#error", "Accept: A header");
+        .shows("#error", "Accept: Write a header");
 
     tab.act("delete").confirm().shows("#error", "has instances").follow("", "Instances").follow("", "127.0.0.1:9");
     tab.shows("textarea", "\"old\": \"1\"").act("remove").confirm().shows("#done", "Deleted").shows("#total", "0");

@@ -51,7 +51,7 @@ fn namespace_and_selection_survive_back_cancel_and_a_theme() {
     tab.go("configs?ns=prod").browser.click("[aria-label=b]");
     assert_eq!(ticked(tab.act("delete").confirm().back().back()), "");
     let gone = format!("clone?ns=prod&{}=on", super::pick("prod", "DEFAULT_GROUP", "b"));
-    tab.go(&gone).shows("#error", "is gone").lacks("[value=clone]");
+    tab.go(&gone).shows("#error", "no longer exists").lacks("[value=clone]");
     tab.go("namespaces").follow("forgotten", "Create").fill(&[("name", "Found")]).act("create").had_no_errors();
     assert_eq!(tab.text("tbody code"), "\ndev\nforgotten\nprod");
 }
