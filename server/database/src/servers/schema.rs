@@ -30,6 +30,15 @@ pub(crate) fn address_width(is_postgres: bool) -> Statement {
 
 /// The layout of the tables. `None` for a database without data, in which they can be created.
 pub(super) async fn recognise(connection: &mut Connection) -> Result<Option<Layout>, Failure> {
+    match read_layout(connection).await {
+        // Another node may have finished creating the tables, and written rows, after the tables were listed.
+        // A node writes rows only when all tables exist, so the second listing is final.
+        Err(Failure::Refused(_)) => read_layout(connection).await,
+        outcome => outcome,
+    }
+}
+
+async fn read_layout(connection: &mut Connection) -> Result<Option<Layout>, Failure> {
     let is_postgres = connection.is_postgres();
     let selected = match is_postgres {
         true => "table_name::text AS t, column_name::text AS c, '' AS charset, udt_name::text AS kind",
