@@ -274,7 +274,9 @@ fn console_listener(settings: &Settings) -> Option<(TcpListener, String)> {
 /// Listens on a port; `origin` says where its number comes from.
 fn listen(address: Option<IpAddr>, port: u16, origin: &str) -> anyhow::Result<TcpListener> {
     listener::listen(address, port).map_err(|error| match error.kind() {
-        std::io::ErrorKind::AddrInUse => anyhow::anyhow!("port {port} ({origin}) is in use by another process"),
+        std::io::ErrorKind::AddrInUse => anyhow::anyhow!(
+            "port {port} ({origin}) is in use by another process: stop that process, or choose another port"
+        ),
         std::io::ErrorKind::AddrNotAvailable => {
             anyhow::anyhow!(
                 "this host does not have the address {} (server.address)",

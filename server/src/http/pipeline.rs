@@ -137,8 +137,10 @@ async fn stages(
     if route.family == Family::NamingV1 {
         group_service_name(&mut request);
     }
-    if let Err(refusal) = guard::filter(node, &route, &mut request).await {
-        return refusal;
+    if let Err(denial) = guard::filter(node, &route, &mut request).await {
+        // A node that waits for its members has not read the users, so it cannot check a login yet.
+        let is_waiting = denial.status == 500 && !node.is_admitted();
+        return if is_waiting { refusal(node) } else { denial };
     }
     if let Some(why) = stray_parameter {
         return sandboxed(error_page::of_error(&ApiError::illegal(why), accept));

@@ -207,10 +207,15 @@ impl Node {
         let is_cut_off = watch.led_elsewhere.has_lasted(is_leaderless && witness.is_some(), settling);
         let up = 1 + peers.iter().filter(|peer| peer.state == MemberState::Up).count();
         let no_quorum = || {
+            let size = peers.len() + 1;
+            let cause = if up * 2 > size {
+                "no leader is elected, so check the logs and the Raft ports of all members".to_owned()
+            } else {
+                format!("this node reaches {up} of {size} members")
+            };
             format!(
-                "the Raft group has no quorum: this node reaches {up} of {} members. Persistent data cannot change, \
-                 and may be out of date on this node",
-                peers.len() + 1
+                "the Raft group has no quorum: {cause}. Persistent data cannot change, and may be out of date on \
+                 this node"
             )
         };
         let cut_off = |peer: &Member| {

@@ -224,3 +224,12 @@ fn members_with_authentication_form_a_cluster_at_several_loopback_addresses() {
     nodes[2].until("it serves", |node| node.get(&format!("/v1/cs/configs?dataId=app&group=G&{LOGIN}")).1 == "secret");
     assert_eq!(nodes[2].read("app").0, 403);
 }
+
+#[test]
+fn a_member_with_authentication_that_waits_for_its_cluster_responds_with_503() {
+    let mut nodes: [Node; 3] = std::array::from_fn(|_| Node { flags: closed_flags(), ..Node::new() });
+    list_members(&nodes);
+    let [alone, ..] = &mut nodes;
+    alone.start().until("it waits", |node| node.log().contains("serves no clients until it has compared"));
+    assert_eq!(alone.get(&format!("/v1/cs/configs?dataId=app&group=G&{LOGIN}")).0, 503);
+}
