@@ -180,7 +180,7 @@ light_tree() {
 }
 
 # What every check needs.
-tools='javac:openjdk-17-jdk-headless mvn:maven cc:gcc cc:libc6-dev chromium:chromium mariadbd:mariadb-server pg_createcluster:postgresql'
+tools='javac:openjdk-17-jdk-headless mvn:maven cc:gcc cc:libc6-dev chromium-headless-shell:chromium-headless-shell mariadbd:mariadb-server pg_createcluster:postgresql'
 tools+=' pgbouncer:pgbouncer slapd:slapd faketime:faketime jq:jq pgrep:procps'
 
 # Fails when a process of this run is still there.

@@ -17,8 +17,10 @@ use crate::{Need, skip, wait};
 /// Timeout for the start of the browser, for answers, and for loading a page.
 const WAIT: Duration = Duration::from_secs(60);
 
-/// Names of the executable on different systems.
-const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
+/// Names of the executable on different systems. The headless shell is Chromium without its own user interface, and
+/// runs the tests in about a third of the CPU time.
+const NAMES: [&str; 5] =
+    ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 
 /// Parts of the errors for an evaluation whose page was replaced before it could respond.
 const PAGE_REPLACED: [&str; 4] = [
