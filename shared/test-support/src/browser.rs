@@ -9,6 +9,7 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use base64::Engine;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tungstenite::{Message, WebSocket};
 
@@ -40,6 +41,8 @@ fn find() -> Option<PathBuf> {
 /// A browser with a single page.
 pub struct Browser {
     process: Child,
+    /// The main process of the browser. It differs from `process` where the program is a script, as in Debian.
+    main_process: Option<Pid>,
     socket: WebSocket<TcpStream>,
     session: String,
     next: u64,
@@ -94,6 +97,7 @@ impl Browser {
         let (socket, _) = tungstenite::client(address.as_str(), stream).unwrap();
         let mut browser = Self {
             process,
+            main_process: None,
             socket,
             session: String::new(),
             next: 0,
@@ -102,6 +106,7 @@ impl Browser {
             loaded: false,
             _profile: profile,
         };
+        browser.main_process = browser.find_main_process();
         let target = browser.call("Target.createTarget", json!({"url": "about:blank"}));
         let attach = json!({"targetId": target["targetId"], "flatten": true});
         browser.session = browser.call("Target.attachToTarget", attach)["sessionId"].as_str().unwrap().to_owned();
@@ -111,6 +116,12 @@ impl Browser {
         // A late load event of the blank page would pass for that of the first real page.
         browser.until("document.readyState === 'complete'");
         browser
+    }
+
+    fn find_main_process(&mut self) -> Option<Pid> {
+        let info = self.call("SystemInfo.getProcessInfo", json!({}));
+        let main = info["processInfo"].as_array().unwrap().iter().find(|process| process["type"] == "browser").unwrap();
+        Pid::from_raw(main["id"].as_i64().unwrap().try_into().unwrap())
     }
 
     /// Opens a file with the given screen size and colour scheme.
@@ -291,7 +302,24 @@ fn as_text(value: &Value) -> String {
 
 impl Drop for Browser {
     fn drop(&mut self) {
+        // The other processes of the browser end with the main one.
+        if let Some(main_process) = self.main_process {
+            let _ = kill_process(main_process, Signal::KILL);
+        }
         let _ = self.process.kill();
         let _ = self.process.wait();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dropped_browser_leaves_no_process_behind() {
+        let Some(browser) = Browser::start_or_skip() else { return };
+        let port = browser.socket.get_ref().peer_addr().unwrap();
+        drop(browser);
+        wait::until("the port of the browser is closed", || TcpStream::connect(port).is_err());
     }
 }
