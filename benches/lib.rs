@@ -11,12 +11,12 @@ use std::sync::Arc;
 use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::member::Member;
 use tandem_common::clock::now_ms;
-use tandem_common::settings::Settings;
+use tandem_http_api::server;
 use tandem_naming::changes::Change;
 use tandem_naming::model::{Instance, ServiceId, ServiceState};
 use tandem_naming::registry::Registry;
-use tandem_server::http::server;
-use tandem_server::node::Node;
+use tandem_node::Node;
+use tandem_settings::Settings;
 use tokio::net::TcpListener;
 
 /// The service of the benches.

@@ -6,15 +6,14 @@ use std::hint::black_box;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use tandem_benches::{fill, id, pair};
 use tandem_cluster::ring::{self, Ring};
-use tandem_common::settings::Settings;
 use tandem_distro::receive::Sender;
 use tandem_naming::changes::Change;
 use tandem_naming::datum::instances::{MapWriter, read_map};
-use tandem_naming::model::checksum;
-use tandem_naming::model::{Instance, InstanceId, ServiceId, ServiceState};
+use tandem_naming::model::{Instance, InstanceId, ServiceId, ServiceState, checksum};
 use tandem_naming::read::listing::{self, ListQuery};
 use tandem_naming::registry::Registry;
-use tandem_server::node::Node;
+use tandem_node::Node;
+use tandem_settings::Settings;
 use tokio::runtime::Builder;
 
 const SIZES: [usize; 3] = [1, 10, 1000];

@@ -11,26 +11,25 @@ use tandem_auth::resource;
 use tandem_auth::token::Tokens;
 use tandem_cluster::conf_syntax;
 use tandem_cluster::member::{Member, Outcome};
-use tandem_common::java::charset::Charset;
-use tandem_common::java::jackson;
-use tandem_common::settings::Settings;
-use tandem_common::settings::auth::SigningKey;
 use tandem_distro::from_strangers;
+use tandem_grpc as grpc;
+use tandem_http_api::form::Pairs;
+use tandem_http_api::{guard, routes, server};
+use tandem_java::charset::Charset;
+use tandem_java::jackson;
 use tandem_naming::datum::keys::Key;
 use tandem_naming::datum::{health, instances, overrides, record};
 use tandem_naming::model::{health_checker, metadata, selector};
 use tandem_naming::push::acknowledged;
+use tandem_node::Node;
 use tandem_persistent::state::archive;
 use tandem_persistent::state::command::Command;
 use tandem_raft::fuzz::Target;
+use tandem_settings::Settings;
+use tandem_settings::auth::SigningKey;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
-
-use crate::grpc;
-use crate::http::form::Pairs;
-use crate::http::{guard, routes, server};
-use crate::node::Node;
 
 /// Bytes on a connection to the HTTP port: heads, forms, beats, metadata, instance lists, checksums, reports and
 /// changes, including their effect on the node.

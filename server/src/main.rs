@@ -20,24 +20,23 @@ use std::time::Duration;
 use anyhow::Context;
 use futures::FutureExt as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tandem_admin::{CommandLine, probe};
 use tandem_common::listener;
-use tandem_common::settings::Settings;
-use tandem_common::settings::flags::{Flags, settings_help};
 use tandem_common::telemetry::{logs, metrics};
+use tandem_grpc::server as grpc;
+use tandem_http_api::server;
 use tandem_nacos2::comparison::profile::Position;
 use tandem_nacos2::survey::Cluster;
 use tandem_nacos2::{comparison, finish};
-use tandem_server::cli::CommandLine;
-use tandem_server::cli_probe;
-use tandem_server::grpc::server as grpc;
-use tandem_server::grpc::tls::Tls;
-use tandem_server::home::last_start::LastStart;
-use tandem_server::http::https::Https;
-use tandem_server::http::server;
-use tandem_server::istio::Istio;
-use tandem_server::node::Node;
-use tandem_server::reload::Watch;
-use tandem_server::start::{Admitted, Start};
+use tandem_node::Node;
+use tandem_node::home::last_start::LastStart;
+use tandem_node::istio::Istio;
+use tandem_node::reload::Watch;
+use tandem_node::start::{Admitted, Start};
+use tandem_node::tls::grpc::Tls;
+use tandem_node::tls::https::Https;
+use tandem_settings::Settings;
+use tandem_settings::flags::{Flags, settings_help};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -77,7 +76,7 @@ fn main() -> ExitCode {
         tandem_cli::end_with_the_reader();
         (command.run(environment), EXIT_NOT_STARTED)
     } else if flags.health {
-        (cli_probe::ask_own_node(&flags, environment).map(|()| ExitCode::SUCCESS), EXIT_UNHEALTHY)
+        (probe::ask_own_node(&flags, environment).map(|()| ExitCode::SUCCESS), EXIT_UNHEALTHY)
     } else {
         (start(&flags, environment), EXIT_NOT_STARTED)
     };
@@ -106,7 +105,7 @@ fn start(flags: &Flags, environment: BTreeMap<String, String>) -> anyhow::Result
     let caveats = start.cluster().map(Cluster::caveats).unwrap_or_default();
     let warnings = differences.iter().map(|difference| &difference.text).chain(&start.advice).chain(&caveats);
     warnings.for_each(|warning| tracing::warn!("{warning}"));
-    logs::notes(&settings.notes);
+    tandem_settings::log_notes(&settings.notes);
     if settings.prometheus {
         metrics::start();
     }

@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tandem_common::settings::exceptions::Allowance;
 use tandem_common::telemetry::logs::Seldom;
+use tandem_settings::exceptions::Allowance;
 use tracing::warn;
 
 use super::expression;

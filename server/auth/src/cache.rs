@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tandem_common::clock::{self, now_ms};
-use tandem_common::settings::exceptions::Allowance;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_database::transaction::Outcome;
 use tandem_database::{Database, DatabaseError, Statement};
+use tandem_settings::exceptions::Allowance;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::warn;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ldap3::asn1::StructureTag;
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, ResultEntry, Scope, SearchOptions, ldap_escape};
-use tandem_common::settings::ldap::{LdapSettings, OWN_PREFIX, PREFIX};
+use tandem_settings::ldap::{LdapSettings, OWN_PREFIX, PREFIX};
 use tokio::time::timeout;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use tokio_util::task::AbortOnDropHandle;

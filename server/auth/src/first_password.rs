@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tandem_common::budget::Asker;
-use tandem_common::settings::auth::{AuthSettings, PASSWORD};
-use tandem_common::settings::exceptions::Allowance;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::audit;
 use tandem_database::{DatabaseError, sql};
+use tandem_settings::auth::{AuthSettings, PASSWORD};
+use tandem_settings::exceptions::Allowance;
 use tracing::{info, warn};
 
 use super::accounts::ADMIN;

@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tandem_common::budget::{Asker, Budget, Shares};
-use tandem_common::settings::ldap::LdapSettings;
 use tandem_common::telemetry::audit;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_database::{DatabaseError, sql};
+use tandem_settings::ldap::LdapSettings;
 use tokio::time::Instant;
 use tracing::{info, warn};
 

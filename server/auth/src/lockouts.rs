@@ -1,8 +1,8 @@
 //! Finds the users whom official nodes let in, and this node does not.
 
 use tandem_common::limits::truncated;
-use tandem_common::settings::exceptions::Allowance;
 use tandem_database::{Database, DatabaseError, sql};
+use tandem_settings::exceptions::Allowance;
 
 use super::{DEFAULT_USER, expression, tables};
 

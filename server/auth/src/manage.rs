@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use tandem_common::budget::Asker;
-use tandem_common::settings::exceptions::Allowance;
 use tandem_common::telemetry::audit;
 use tandem_database::page::Page;
 use tandem_database::statement::md5;
 use tandem_database::{Database, DatabaseError, Row, Statement, sql};
+use tandem_settings::exceptions::Allowance;
 
 use super::accounts::ADMIN;
 use super::subject::Subject;

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use rand::distr::{Alphanumeric, SampleString as _};
 use tandem_common::budget::{Asker, Budget, Shares};
 use tandem_common::clock::now_ms;
-use tandem_common::settings::auth::SigningKey;
+use tandem_settings::auth::SigningKey;
 use tokio::sync::{OnceCell, Semaphore};
 
 use super::Denied;

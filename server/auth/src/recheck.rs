@@ -6,9 +6,9 @@
 
 use futures::future::BoxFuture;
 use tandem_common::budget::Asker;
-use tandem_common::settings::ldap::LdapSettings;
 use tandem_common::telemetry::audit;
 use tandem_database::{DatabaseError, sql};
+use tandem_settings::ldap::LdapSettings;
 use tracing::{info, warn};
 
 use super::accounts::Account;

@@ -10,7 +10,7 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use tandem_common::by_text::ByText;
-use tandem_common::settings::auth::SigningKey;
+use tandem_settings::auth::SigningKey;
 
 use super::Denied;
 use super::verified::Verified;

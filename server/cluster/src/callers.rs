@@ -26,10 +26,10 @@ use futures::future::join_all;
 use parking_lot::RwLock;
 use procfs::net::RouteEntry;
 use tandem_common::clock;
-use tandem_common::settings::Settings;
-use tandem_common::settings::auth::{Access, MEMBER, is_published};
-use tandem_common::settings::trusted::Trusted;
 use tandem_common::telemetry::logs::Seldom;
+use tandem_settings::Settings;
+use tandem_settings::auth::{Access, MEMBER, is_published};
+use tandem_settings::trusted::Trusted;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tracing::warn;
@@ -411,7 +411,7 @@ mod tests {
             settings.identity = Some(("id".to_owned(), secret.to_owned()));
             let own = vec![ip("192.0.2.1")];
             settings.members.discovery =
-                Some(tandem_common::settings::discovery::Discovery { names: Vec::new(), size: 3, own });
+                Some(tandem_settings::discovery::Discovery { names: Vec::new(), size: 3, own });
         });
         assert!(callers.members.join(crate::member::Member::own("192.0.2.7", 8848), (address, 8848).into()));
         assert!(!callers.is_known(address));

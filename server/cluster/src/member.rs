@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use tandem_common::compat::Version;
-use tandem_common::java::jackson::{Jackson, bean};
 use tandem_common::peers::headers;
+use tandem_java::jackson::{Jackson, bean};
 
 use crate::phase::{PHASE, Phase};
 
@@ -349,7 +349,7 @@ fn next(state: MemberState, count: u32, outcome: Outcome, max: u32) -> (MemberSt
 #[cfg(test)]
 mod tests {
     use MemberState::{Down, Suspicious, Up};
-    use tandem_common::java::jackson;
+    use tandem_java::jackson;
 
     use super::*;
 

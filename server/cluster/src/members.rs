@@ -19,7 +19,7 @@ use serde_json::Value;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::{Behaviour, Version};
 use tandem_common::peers::tls::PeerTls;
-use tandem_common::settings::Settings;
+use tandem_settings::Settings;
 use tokio::sync::watch;
 use tracing::{error, info, warn};
 

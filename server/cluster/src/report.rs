@@ -8,9 +8,9 @@ use std::net::SocketAddr;
 
 use serde::Serialize;
 use tandem_common::clock::now_ms;
-use tandem_common::java::jackson::{self, bean};
 use tandem_common::peers::headers;
 use tandem_common::peers::transport::Call;
+use tandem_java::jackson::{self, bean};
 
 use crate::member::{Member, Outcome};
 use crate::members::Members;

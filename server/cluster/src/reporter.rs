@@ -16,8 +16,8 @@ use bytes::Bytes;
 use futures::future::join_all;
 use tandem_common::clock;
 use tandem_common::peers::transport::{Call, PeerError, PeerHttp};
-use tandem_common::settings::Settings;
 use tandem_common::tasks::Tasks;
+use tandem_settings::Settings;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 

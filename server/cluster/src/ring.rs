@@ -3,7 +3,7 @@
 //! Every member must compute the same result, down to Java's string hash and the plain string order of addresses
 //! (compat/spec/distro.md §4).
 
-use tandem_common::java::string_hash;
+use tandem_java::string_hash;
 
 /// The healthy members (UP or SUSPICIOUS), sorted as strings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -8,8 +8,7 @@ use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use tandem_text::Text;
 
-use crate::certificates;
-use crate::settings::layers::SettingsError;
+use crate::{SettingsError, certificates};
 
 /// The first bytes of Java's own formats, JKS and JCEKS.
 const JAVA_MAGIC: [[u8; 4]; 2] = [[0xfe, 0xed, 0xfe, 0xed], [0xce; 4]];

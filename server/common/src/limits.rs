@@ -28,9 +28,9 @@ pub const ARCHIVE_ENTRIES_MAX: usize = 500_000;
 const PUBLICATION_BYTES: usize = 3 * CONTENT_BYTES_MAX + MIB;
 
 /// Maximum of the limit on connections.
-pub(crate) const CONNECTIONS_MAX: u64 = 1_000_000;
+pub const CONNECTIONS_MAX: u64 = 1_000_000;
 /// The setting for [`Limits::connections`].
-pub(crate) const CONNECTIONS_KEY: &str = "tandem.max-connections";
+pub const CONNECTIONS_KEY: &str = "tandem.max-connections";
 /// The setting for [`Limits::subscriber_bytes`], and for [`Limits::poll_bytes`] as well.
 pub const SUBSCRIPTIONS_KEY: &str = "tandem.max-subscription-memory";
 /// The setting for [`Limits::instance_bytes`].
@@ -143,7 +143,7 @@ impl Default for Limits {
 impl Limits {
     /// The limits for a process with this much memory. Instances may take half of it, connections a quarter, and
     /// subscribers and listeners an eighth each. None is below its default.
-    pub(crate) fn fitting(memory_bytes: u64) -> Self {
+    pub fn fitting(memory_bytes: u64) -> Self {
         /// An idle gRPC connection takes about 26 KiB.
         const CONNECTION_BYTES: u64 = 32 * 1024;
         let mut limits = Limits::default();
@@ -161,7 +161,7 @@ impl Limits {
 
     /// Lowers the connections to what a process with this many open files can have. A third of the files, and at most 8,192, stay
     /// for storage, members, databases and health checks.
-    pub(crate) fn keep_within(&mut self, files: u64) {
+    pub fn keep_within(&mut self, files: u64) {
         let room = usize::try_from(files - (files / 3).min(8 * 1024)).unwrap_or(usize::MAX);
         let all = self.connections.all.min(room);
         self.connections = Shares { all, reserved: self.connections.reserved.min(all / 4) };

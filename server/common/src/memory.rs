@@ -6,7 +6,7 @@ use procfs::process::Process;
 use procfs::{Current as _, Meminfo};
 
 /// The least limit of its control groups, or else the memory of the host, in bytes. 0 where Linux does not tell.
-pub(crate) fn available() -> u64 {
+pub fn available() -> u64 {
     let groups = Process::myself().and_then(|process| process.cgroups()).map(|groups| groups.0).unwrap_or_default();
     // Version 2 of control groups has one hierarchy, with the number 0.
     let own_group = groups.iter().find(|group| group.hierarchy == 0).map_or("", |group| &group.pathname);

@@ -1,7 +1,7 @@
 //! Data ids that are made of several parts. Endpoints of old versions published the parts, so the whole cannot be
 //! published (compat/spec/config-auth-console.md §2.1).
 
-use tandem_common::java;
+use tandem_java as java;
 
 use super::cache::Cache;
 

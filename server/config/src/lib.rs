@@ -57,9 +57,9 @@ use tandem_common::by_text::ByText;
 use tandem_common::compat::Compat;
 use tandem_common::limits::SUBSCRIPTIONS_KEY;
 use tandem_common::peers::client::PeerClient;
-use tandem_common::settings::Settings;
 use tandem_common::tasks::Tasks;
 use tandem_database::{Database, DatabaseError};
+use tandem_settings::Settings;
 use tokio::sync::Semaphore;
 use tracing::{debug, info};
 

@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use tandem_common::java;
+use tandem_java as java;
 
 use super::cache::Cache;
 

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use indexmap::IndexMap;
-use tandem_common::java::{self, charset::Charset};
+use tandem_java as java;
+use tandem_java::charset::Charset;
 
 use super::error::ConfigError;
 use super::key::ConfigKey;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tandem_common::compat::{Behaviour, Parameter};
-use tandem_common::java;
 use tandem_common::telemetry::audit;
+use tandem_java as java;
 
 use super::change::{self, Change, DELETE, PUBLISH};
 use super::error::ConfigError;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::value::RawValue;
-use tandem_common::java::jackson;
+use tandem_java::jackson;
 
 use super::Configs;
 use super::releases::Release;

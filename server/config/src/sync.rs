@@ -16,8 +16,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use tandem_common::{clock, java};
+use tandem_common::clock;
 use tandem_database::DatabaseError;
+use tandem_java as java;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tracing::debug;

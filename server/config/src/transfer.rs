@@ -7,12 +7,10 @@ use tandem_common::tasks;
 use tandem_common::telemetry::audit;
 use tandem_database::DatabaseError;
 
-use super::Configs;
 use super::error::ConfigError;
-use super::file_type;
 use super::key::ConfigKey;
 use super::store::write::{Formal, Source};
-use super::validate;
+use super::{Configs, file_type, validate};
 
 /// How to treat a configuration that already exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -132,7 +130,7 @@ impl Serialize for Outcome {
         let mut entries = vec![("succCount", number(self.written)), ("skipCount", number(self.skipped))];
         entries.extend((!self.failed.is_empty()).then(|| ("failData", list(&self.failed))));
         entries.extend((!self.left.is_empty()).then(|| ("skipData", list(&self.left))));
-        tandem_common::java::sized_hash_order(&mut entries, 4, |(name, _)| (*name).to_owned());
+        tandem_java::sized_hash_order(&mut entries, 4, |(name, _)| (*name).to_owned());
         serializer.collect_map(entries)
     }
 }

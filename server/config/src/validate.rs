@@ -1,7 +1,7 @@
 //! Rules for published configurations, with the official messages (compat/spec/config-auth-console.md §2.1). Lengths
 //! count UTF-16 units, as Java does, except that of a content.
 
-use tandem_common::java;
+use tandem_java as java;
 
 use super::error::ConfigError;
 

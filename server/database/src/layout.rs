@@ -10,7 +10,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use tandem_common::compat::{Behaviour, Version};
-use tandem_common::settings::Settings;
+use tandem_settings::Settings;
 
 use crate::collations::Collations;
 use crate::label_rule::{self, LabelRule};

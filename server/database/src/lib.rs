@@ -59,14 +59,15 @@ use anyhow::Context as _;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tandem_common::compat::Version;
-use tandem_common::settings::Settings;
-use tandem_common::settings::storage::StorageSettings;
 use tandem_common::tasks::Tasks;
+use tandem_settings::Settings;
+use tandem_settings::storage::StorageSettings;
 use tokio::time::timeout;
 
 use self::embedded::Embedded;
 use self::layout::Layout;
 use self::servers::Servers;
+
 pub use self::sqlite::check_schema;
 pub use self::statement::{Row, Statement, Value, sql};
 use self::tables::Tables;

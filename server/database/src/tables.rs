@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use futures::executor::block_on;
-use tandem_common::settings::storage::StorageSettings;
+use tandem_settings::storage::StorageSettings;
 use twox_hash::XxHash3_64;
 
 use super::servers::connection::{self, Failure};
-use super::servers::{Servers, pool::Pool, schema};
+use super::servers::pool::Pool;
+use super::servers::{Servers, schema};
 use super::statement::{Row, Statement, Value, sql};
 use super::transaction::Transaction;
 use super::{DatabaseError, drivers, sqlite};

@@ -44,7 +44,7 @@ mod tests {
 
     use tandem_cluster::conf_syntax::Entry;
     use tandem_cluster::member::Outcome;
-    use tandem_common::settings::Settings;
+    use tandem_settings::Settings;
     use tokio::task::yield_now;
     use tokio::time::timeout;
 

@@ -29,12 +29,12 @@ use parking_lot::Mutex;
 use tandem_cluster::members::Members;
 use tandem_cluster::readiness::Status;
 use tandem_common::peers::client::PeerClient;
-use tandem_common::settings::DistroSettings;
 use tandem_common::tasks::Tasks;
 use tandem_naming::clients::Clients;
 use tandem_naming::model::ServiceId;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
+use tandem_settings::DistroSettings;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

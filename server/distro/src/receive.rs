@@ -10,7 +10,7 @@ use std::sync::Arc;
 use indexmap::IndexSet;
 use tandem_cluster::ring::Ring;
 use tandem_common::clock::now_ms;
-use tandem_common::java;
+use tandem_java as java;
 use tandem_naming::changes::Change;
 use tandem_naming::datum::instances::{MapWriter, read_map};
 use tandem_naming::datum::keys::{ephemeral_key, ephemeral_service};

@@ -1,7 +1,7 @@
 //! Asks the other members for their subscribers. A subscription is known only to the node that the client asked.
 
 use futures::future::join_all;
-use tandem_common::java::jackson::{self, bean};
+use tandem_java::jackson::{self, bean};
 
 use super::Distro;
 

@@ -7,9 +7,9 @@ use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::member::Member;
 use tandem_cluster::members::Members;
 use tandem_common::peers::client::PeerClient;
-use tandem_common::settings::Settings;
 use tandem_naming::model::{ServiceId, ServiceState};
 use tandem_naming::registry::Registry;
+use tandem_settings::Settings;
 use tokio::time::{sleep, timeout};
 
 use crate::{Distro, sync};

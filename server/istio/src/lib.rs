@@ -19,8 +19,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tandem_common::settings::istio::IstioSettings;
 use tandem_naming::read::Reader;
+use tandem_settings::istio::IstioSettings;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_rustls::rustls::ServerConfig;

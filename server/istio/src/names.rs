@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use tandem_common::settings::istio::is_dns_label;
 use tandem_naming::model::ServiceId;
 use tandem_naming::model::validate::{group_of, name_of};
+use tandem_settings::istio::is_dns_label;
 use twox_hash::XxHash3_64;
 
 /// Maximum characters of a host, and of a label's name or value.

@@ -14,12 +14,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tandem_common::compat::Version;
-use tandem_raft::transport::frame::{self, PREFIX_BYTES};
+use tandem_grpc_wire::frame::{self, PREFIX_BYTES};
+use tandem_grpc_wire::payload::{self, Received};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
-
-use crate::payload::{self, Received};
 
 /// The port for members is the HTTP port plus this number.
 pub(crate) const PORT_OFFSET: u16 = 1001;

@@ -12,14 +12,14 @@ use serde_json::{Value, json};
 use tandem_common::clock::now_ms;
 use tandem_common::compat::Behaviour;
 use tandem_common::listener;
-use tandem_raft::transport::frame;
+use tandem_grpc_wire::frame;
+use tandem_grpc_wire::payload::{self, Received};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::link::{CALL_MAX, Messages, STREAM, WINDOW_BYTES};
-use crate::payload::{self, Received};
 use crate::protocol::{MemberProtocol, with_codes};
 
 /// A member has one connection, and another for a moment when it replaces that.
@@ -58,7 +58,7 @@ async fn connection(protocol: &Arc<MemberProtocol>, stream: TcpStream, peer: Soc
         return Ok(());
     }
     listener::tune(&stream, SILENCE_MAX);
-    let mut http2 = crate::http2::server();
+    let mut http2 = tandem_grpc_wire::http2::server();
     http2.max_concurrent_streams(STREAMS_MAX).initial_connection_window_size(WINDOW_BYTES);
     let mut connection = timeout(CALL_MAX, http2.initial_window_size(WINDOW_BYTES).handshake(stream)).await??;
     let mut calls = JoinSet::new();

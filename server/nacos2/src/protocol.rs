@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use serde_json::{Value, json};
 use tandem_common::compat::Version;
-use tandem_common::settings::Settings;
 use tandem_common::tasks;
+use tandem_settings::Settings;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::distro::{self, Distro};

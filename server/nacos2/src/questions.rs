@@ -8,7 +8,7 @@ use tandem_cluster::members::Members;
 use tandem_cluster::secret::PROOF;
 use tandem_common::peers::tls::PeerTls;
 use tandem_common::peers::transport::{Call, PeerHttp};
-use tandem_common::settings::Settings;
+use tandem_settings::Settings;
 
 use crate::link::CALL_MAX;
 

@@ -13,10 +13,10 @@ use tandem_cluster::member::{Member, Outcome};
 use tandem_cluster::members::Members;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::Behaviour;
-use tandem_common::java::jackson;
 use tandem_common::peers::transport::{Call, PeerError, PeerHttp};
-use tandem_common::settings::Settings;
 use tandem_common::telemetry::logs::Seldom;
+use tandem_java::jackson;
+use tandem_settings::Settings;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 

@@ -13,12 +13,12 @@ use serde::de::IgnoredAny;
 use tandem_cluster::member::TANDEM;
 use tandem_common::compat::{Behaviour, MEMBER_KEY, Version};
 use tandem_common::peers::transport::PeerHttp;
-use tandem_common::settings::Settings;
-use tandem_common::settings::storage::StorageSettings;
 use tandem_persistent::cluster_id::ClusterId;
 use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::disk::salvage::Salvage;
 use tandem_raft::transport::client::RaftClient;
+use tandem_settings::Settings;
+use tandem_settings::storage::StorageSettings;
 
 use crate::distro::data::{Operation, Request};
 use crate::finish::{NEW_CLUSTER, STAGE};

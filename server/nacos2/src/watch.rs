@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tandem_cluster::members::Members;
 use tandem_common::clock;
-use tandem_common::settings::Settings;
 use tandem_database::Database;
 use tandem_database::servers::offset_text;
+use tandem_settings::Settings;
 use tokio::time::Instant;
 
 use crate::comparison::{Own, clocks};

@@ -43,12 +43,12 @@ use std::time::Duration;
 use tandem_cluster::members::Members;
 use tandem_cluster::readiness::Status;
 use tandem_common::compat::Compat;
-use tandem_common::settings::{NamingSettings, Settings};
 use tandem_distro::Distro;
 use tandem_naming::error::NamingError;
 use tandem_naming::read::Reader;
 use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::{Consistency, Group, LocalReplica, Overriding};
+use tandem_settings::{NamingSettings, Settings};
 
 /// How long a write may wait while this node loads the lists of its peers. If it were applied to the empty list, the
 /// other members would keep only that instance, and a deregistration would be undone. Official nodes do not listen yet at

@@ -16,10 +16,11 @@
 //! applies, and a request that it would reject names that member.
 
 use tandem_common::compat::Behaviour;
-use tandem_common::java;
+use tandem_java as java;
 use tandem_naming::error::NamingError;
 
 use crate::NamingService;
+
 pub use crate::validator::by_address;
 
 /// The official message for an invalid port.

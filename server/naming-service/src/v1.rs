@@ -4,10 +4,10 @@
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, header};
 use smol_str::{SmolStr, ToSmolStr as _};
-use tandem_common::java;
-use tandem_common::java::jackson::{self, bean};
 use tandem_common::peers::PeerError;
 use tandem_distro::forward_writes::{Kind, Write};
+use tandem_java as java;
+use tandem_java::jackson::{self, bean};
 use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::write::beat::BeatAnswer;

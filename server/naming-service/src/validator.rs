@@ -5,7 +5,7 @@ use std::sync::Arc;
 use smol_str::{SmolStr, format_smolstr};
 use tandem_common::clock::now_ms;
 use tandem_common::compat::{Behaviour, Parameter};
-use tandem_common::java;
+use tandem_java as java;
 use tandem_naming::error::NamingError;
 use tandem_naming::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
 use tandem_naming::model::origin::REGISTRATIONS_MAX;

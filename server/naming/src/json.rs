@@ -3,8 +3,8 @@
 
 use serde::de::{Deserialize, Deserializer, Error as _};
 use serde_json::value::RawValue;
-use tandem_common::java;
-use tandem_common::java::jackson::{self, Jackson};
+use tandem_java as java;
+use tandem_java::jackson::{self, Jackson};
 
 use super::error::NamingError;
 use super::model::Metadata;

@@ -1,6 +1,6 @@
 //! The entries of `PUT operator/switches`, and the values that each accepts (compat/spec/naming-api.md §14).
 
-use tandem_common::java::{self, jackson};
+use tandem_java::{self as java, jackson};
 
 use super::error::NamingError;
 use super::switches::SwitchDomain;

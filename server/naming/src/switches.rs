@@ -5,7 +5,7 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use parking_lot::{Mutex, RwLock};
 use serde::Serialize;
-use tandem_common::java::jackson::bean;
+use tandem_java::jackson::bean;
 
 /// Bounds of the adaptive check interval.
 #[derive(Debug, Clone, PartialEq, Serialize)]

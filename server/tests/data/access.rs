@@ -5,7 +5,7 @@ use std::thread;
 use serde_json::json;
 use tandem_auth::token::Tokens;
 use tandem_common::clock::now_ms;
-use tandem_common::settings::auth::SigningKey;
+use tandem_settings::auth::SigningKey;
 use tandem_test_support::mariadb::MariaDb;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node, closing};

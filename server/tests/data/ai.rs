@@ -1,7 +1,7 @@
 //! MCP servers and agents. The harness compares single requests with real Nacos; here are clusters, races and permissions.
 
 use serde_json::{Value, json};
-use tandem_server::http::routes;
+use tandem_http_api::routes;
 use tandem_test_support::mariadb::MariaDb;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node, closing, encoded};

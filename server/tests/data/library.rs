@@ -8,7 +8,7 @@ mod versions;
 use std::io::{Cursor, Read as _, Write as _};
 
 use serde_json::{Value, json};
-use tandem_server::http::routes;
+use tandem_http_api::routes;
 use zip::write::SimpleFileOptions;
 
 use super::ai::entry;

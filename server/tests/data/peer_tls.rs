@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use tandem_common::settings::auth::{AuthSettings, SigningKey};
+use tandem_settings::auth::{AuthSettings, SigningKey};
 
 use super::clients::{Api, PASSWORD, closing};
 use super::node::{FORM, KEY, Node, cluster, list_members, start_cluster};

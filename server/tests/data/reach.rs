@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use regex::{Regex, RegexSet};
 use serde_json::{Value, json};
-use tandem_server::http::routes::{self, Family, Route};
+use tandem_http_api::routes::{self, Family, Route};
 use tandem_test_support::sweep;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node, encoded};

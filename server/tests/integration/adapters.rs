@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const ADAPTERS: [&str; 6] = ["src/http", "src/grpc", "src/console", "console/src", "istio/src", "ai/src"];
+const ADAPTERS: [&str; 5] = ["http-api/src", "grpc/src", "console/src", "istio/src", "ai/src"];
 /// The registry, the way into the Raft log, and the functions that need one of them.
 const BELOW_THE_SERVICE: [&str; 5] = [".registry", "Registry", ".consistency", "write::consistency", ".writer"];
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use tandem_auth::resource::{ADMIN, Action};
-use tandem_server::http::guard::{Guard, Resource};
-use tandem_server::http::routes::{self, Caller, Family, Route};
+use tandem_http_api::guard::{Guard, Resource};
+use tandem_http_api::routes::{self, Caller, Family, Route};
 
 /// If it is 1, the test writes the file instead of comparing it.
 const ACCEPT: &str = "TANDEM_ACCEPT_API";

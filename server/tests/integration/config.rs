@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use reqwest::{Client, Method, Response};
 use serde_json::Value;
-use tandem_common::settings::storage::StorageSettings;
 use tandem_database::sql;
-use tandem_server::node::Node;
+use tandem_node::Node;
+use tandem_settings::storage::StorageSettings;
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::process::{Process, ask, ports};
 use tandem_test_support::sweep;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tandem_common::settings::Settings;
-use tandem_server::http::server;
-use tandem_server::node::Node;
+use tandem_http_api::server;
+use tandem_node::Node;
+use tandem_settings::Settings;
 use tandem_test_support::process::async_listener;
 use tandem_test_support::wait::within;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -6,11 +6,11 @@ use std::sync::LazyLock;
 use regex::RegexSet;
 use serde_json::{Value, json};
 use tandem_common::peers::client::encode;
-use tandem_common::settings::Settings;
-use tandem_common::settings::auth::SigningKey;
-use tandem_server::http::connection::head::Head;
-use tandem_server::http::pipeline;
-use tandem_server::http::routes::{self, Route, Router};
+use tandem_http_api::pipeline;
+use tandem_http_api::routes::{self, Route, Router};
+use tandem_http_server::connection::head::Head;
+use tandem_settings::Settings;
+use tandem_settings::auth::SigningKey;
 
 use crate::wire::Server;
 

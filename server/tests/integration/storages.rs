@@ -1,16 +1,16 @@
 //! The recorded requests about configurations and authentication, at nodes with a database server that demands TLS.
 
 use clap::Parser as _;
-use tandem_common::settings::Settings;
-use tandem_common::settings::flags::Flags;
-use tandem_common::settings::storage::StorageSettings;
 use tandem_database::tables::NAMES;
 use tandem_database::{Database, sql};
+use tandem_settings::Settings;
+use tandem_settings::flags::Flags;
+use tandem_settings::storage::StorageSettings;
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::postgres::Postgres;
 
-use crate::config::mysql_flags;
-use crate::{auth, config};
+use crate::auth;
+use crate::config::{self, mysql_flags};
 
 fn storage(flags: &[String]) -> StorageSettings {
     let words = ["tandem-server", "--home", "/nowhere", "--mode", "standalone", "--ip", "127.0.0.1"].map(str::to_owned);

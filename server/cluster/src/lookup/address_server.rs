@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tandem_common::java::jackson::{self, bean};
 use tandem_common::peers::headers;
 use tandem_common::peers::transport::{Call, PeerError, PeerHttp};
-use tandem_common::settings::AddressServer;
+use tandem_java::jackson::{self, bean};
+use tandem_settings::AddressServer;
 use tokio::time::{sleep, timeout};
 use tracing::error;
 
@@ -136,7 +136,7 @@ impl Poll {
 mod tests {
     use std::sync::Arc;
 
-    use tandem_common::settings::Settings;
+    use tandem_settings::Settings;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
 

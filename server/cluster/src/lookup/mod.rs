@@ -19,8 +19,8 @@ use anyhow::Context as _;
 use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tandem_common::peers::transport::PeerHttp;
-use tandem_common::settings::{AddressServer, LookupKind, MemberSettings, Note, Settings};
 use tandem_common::tasks::Tasks;
+use tandem_settings::{AddressServer, LookupKind, MemberSettings, Note, Settings};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 

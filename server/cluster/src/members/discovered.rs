@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use tandem_common::clock::now_ms;
-use tandem_common::settings::Settings;
-use tandem_common::settings::discovery::{self, MEMBERS_MAX};
+use tandem_settings::Settings;
+use tandem_settings::discovery::{self, MEMBERS_MAX};
 use tracing::info;
 
 use super::Members;

@@ -66,7 +66,7 @@ impl Members {
 #[cfg(test)]
 mod tests {
     use tandem_common::compat::Version;
-    use tandem_common::settings::Settings;
+    use tandem_settings::Settings;
 
     use super::*;
     use crate::conf_syntax::Entry;

@@ -56,7 +56,7 @@ mod parameters;
 use std::fmt;
 
 pub use self::parameters::Parameter;
-pub(crate) use self::parameters::{METADATA_CHARS, METADATA_KEY};
+pub use self::parameters::{METADATA_CHARS, METADATA_KEY};
 
 /// The key of the setting.
 pub const KEY: &str = "tandem.compat";
@@ -80,10 +80,12 @@ impl Version {
     pub const V2_2: Version = Version([2, 2, 3]);
     /// The reference for 3.x.
     pub const V3: Version = Version([3, 1, 0]);
-    pub(crate) const FIRST: Version = Version([1, 4, 0]);
+    /// The oldest version that a node can emulate.
+    pub const FIRST: Version = Version([1, 4, 0]);
     /// The first version with tables for the AI registries.
     pub const V3_2: Version = Version([3, 2, 0]);
-    pub(crate) const V3_3: Version = Version([3, 3, 0]);
+    /// The first version of the series 3.3.
+    pub const V3_3: Version = Version([3, 3, 0]);
 
     /// Parses `2.3` or `2.3.2`, from 1.4 on. Without its third number, a version that has a reference is that reference.
     pub fn parse(text: &str) -> Option<Self> {
@@ -172,7 +174,8 @@ pub enum Behaviour {
 }
 
 impl Behaviour {
-    pub(crate) const fn since(self) -> Version {
+    /// The first version with this behaviour.
+    pub const fn since(self) -> Version {
         Version(match self {
             Behaviour::LaterV1 | Behaviour::InstancePerAddress | Behaviour::NoLegacyPaths => [2, 0, 0],
             Behaviour::NoPathsOfFirstMembers | Behaviour::MoreRequiredParameters => [2, 2, 0],
@@ -224,12 +227,16 @@ impl Api {
 /// How a node responds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Compat {
-    pub(crate) version: Version,
-    pub(crate) is_stated: bool,
-    pub(crate) member_of: Option<Version>,
-    pub(crate) retired: Vec<Api>,
+    /// The emulated version.
+    pub version: Version,
+    /// Whether the operator has set that version.
+    pub is_stated: bool,
+    /// The version of the Nacos 2.x or 3.x cluster of which the node is a member.
+    pub member_of: Option<Version>,
+    /// The older APIs that the node no longer serves.
+    pub retired: Vec<Api>,
     /// The limit on metadata, characters. `None` while parameters are not checked.
-    pub(crate) metadata_max: Option<usize>,
+    pub metadata_max: Option<usize>,
 }
 
 impl Compat {

@@ -1,12 +1,14 @@
 //! The check of parameters that Nacos has from 2.3 on (compat/spec/v1-of-later-versions.md §1). Lengths count UTF-16
 //! units, as Java does.
 
-use super::{Behaviour, Version};
-use crate::java;
+use tandem_java as java;
 
-/// The key of the limit on metadata, and its default.
-pub(crate) const METADATA_KEY: &str = "nacos.naming.service.metadata.length";
-pub(crate) const METADATA_CHARS: usize = 1024;
+use super::{Behaviour, Version};
+
+/// The key of the limit on metadata.
+pub const METADATA_KEY: &str = "nacos.naming.service.metadata.length";
+/// The default of that limit, characters.
+pub const METADATA_CHARS: usize = 1024;
 
 /// A kind of parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -197,7 +197,7 @@ impl PeerClient {
         ring: &str,
         after: &str,
     ) -> Result<Bytes, PeerError> {
-        self.fetch_datums(peer, head_max, Some(ring), &format!("{DATUMS}&after={}", crate::java::url_encode(after)))
+        self.fetch_datums(peer, head_max, Some(ring), &format!("{DATUMS}&after={}", tandem_java::url_encode(after)))
             .await
     }
 

@@ -25,8 +25,8 @@ use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, RootCertSt
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use tokio_util::either::Either;
 
+use crate::SettingsError;
 use crate::key_files::{Identity, KeyFile};
-use crate::settings::layers::SettingsError;
 
 /// The application protocol of a member's handshake.
 pub const ALPN: &[u8] = b"tandem-peer";
@@ -44,7 +44,11 @@ pub struct PeerTls {
 }
 
 impl PeerTls {
-    pub(crate) fn load(identity: Identity, authorities: KeyFile, is_required: bool) -> Result<Self, SettingsError> {
+    /// Reads the certificates and the key.
+    ///
+    /// # Errors
+    /// If one of the files is unusable.
+    pub fn load(identity: Identity, authorities: KeyFile, is_required: bool) -> Result<Self, SettingsError> {
         let configs = configs(&identity, &authorities)?.into();
         Ok(PeerTls { identity, authorities, is_required, configs })
     }

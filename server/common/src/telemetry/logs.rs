@@ -9,13 +9,20 @@ use parking_lot::Mutex;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::targets::Targets;
-use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
+use tracing_subscriber::fmt::{self, FormatFields};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{Layer, Registry, fmt, reload};
+use tracing_subscriber::{Layer, Registry, reload};
 
-use crate::settings::{LogSettings, Note};
+/// The settings of the log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogSettings {
+    /// Whether the log is written as JSON lines.
+    pub json: bool,
+    /// One level for all modules, or levels per module, in the syntax of `tracing_subscriber` targets.
+    pub level: String,
+}
 
 /// Changes the levels of the log, once it has started.
 static LEVELS: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
@@ -98,14 +105,4 @@ pub fn set_level(targets: &[&str], level: LevelFilter) {
     let change = |levels: &mut Targets| levels.extend(targets.iter().map(|target| (*target, level)));
     // That fails only after the log has ended.
     LEVELS.get().map(|levels| levels.modify(change));
-}
-
-/// Logs the remarks on the settings.
-pub fn notes(notes: &[Note]) {
-    for note in notes {
-        match note {
-            Note::Ignored(..) => tracing::info!("{note}"),
-            _ => tracing::warn!("{note}"),
-        }
-    }
 }

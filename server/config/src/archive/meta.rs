@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 
 use tandem_common::limits::ARCHIVE_ENTRIES_MAX;
-use tandem_common::{java, yaml};
+use tandem_common::yaml;
+use tandem_java as java;
 use tandem_text::Text;
 
 use super::Imported;

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use indexmap::IndexMap;
-use tandem_common::java;
 use tandem_database::{DatabaseError, Statement, sql};
+use tandem_java as java;
 
 use super::history::Change;
 use super::write::{Formal, Source};

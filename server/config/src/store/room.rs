@@ -5,9 +5,9 @@
 
 use std::collections::HashMap;
 
-use tandem_common::java;
 use tandem_database::layout::GRAY;
 use tandem_database::{Statement, sql};
+use tandem_java as java;
 use tokio::sync::MutexGuard;
 
 use super::read::{Audience, TAG};

@@ -22,13 +22,14 @@ use anyhow::bail;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use tandem_common::compat::Version;
-use tandem_common::settings::storage::StorageSettings;
 use tandem_common::telemetry::logs::Seldom;
+use tandem_settings::storage::StorageSettings;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use self::connection::{Connection, Failure};
 use self::pool::Pool;
+
 pub(crate) use self::zone::jackson_time;
 pub use self::zone::{offset_of_host, offset_text};
 use super::DatabaseError;

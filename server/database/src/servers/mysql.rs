@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use mysql_async::prelude::Queryable as _;
 use mysql_async::{ClientIdentity, Conn, DriverError, Error, IoError, Opts, OptsBuilder, Params, SslOpts};
-use tandem_common::settings::jdbc::{DatabaseTls, SqlServer, TlsMode};
+use tandem_settings::jdbc::{DatabaseTls, SqlServer, TlsMode};
 
 use super::connection::{Failure, advised, certificates_in_pem, identity_in_pem, within};
 use super::zone::{DriverZone, SessionZone};

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tandem_common::compat::Version;
-use tandem_common::settings::jdbc::{PoolSettings, SqlServer};
-use tandem_common::settings::storage::StorageSettings;
+use tandem_settings::jdbc::{PoolSettings, SqlServer};
+use tandem_settings::storage::StorageSettings;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 

@@ -11,7 +11,7 @@ use sqlx::postgres::{PgConnectOptions, PgRow, PgSslMode};
 use sqlx::{
     Column as _, ConnectOptions as _, Either, Executor as _, PgConnection, Row as _, TypeInfo as _, ValueRef as _,
 };
-use tandem_common::settings::jdbc::{SqlServer, TlsMode, ZONE_OF_SERVER};
+use tandem_settings::jdbc::{SqlServer, TlsMode, ZONE_OF_SERVER};
 
 use super::connection::{Failure, OLD_CERTIFICATE, advised, certificates_in_pem, identity_in_pem, within};
 use super::unverified::Unverified;

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
 use parking_lot::Mutex;
 use tandem_common::compat::{Behaviour, Version};
-use tandem_common::settings::jdbc::ZONE_OF_SERVER;
+use tandem_settings::jdbc::ZONE_OF_SERVER;
 
 /// The zone of a session. The default is that of the database.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

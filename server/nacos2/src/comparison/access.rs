@@ -6,9 +6,9 @@ use serde_json::Value;
 use tandem_auth::token::Tokens;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::{Behaviour, Version};
-use tandem_common::settings::Settings;
-use tandem_common::settings::auth::{ENABLED, KEY, SigningKey};
-use tandem_common::settings::exceptions::Topic;
+use tandem_settings::Settings;
+use tandem_settings::auth::{ENABLED, KEY, SigningKey};
+use tandem_settings::exceptions::Topic;
 
 use super::profile::{Logins, Profile};
 use super::{Effect, Finding, Own};

@@ -5,8 +5,8 @@ use jiff::Timestamp;
 use jiff::fmt::temporal::Pieces;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::Behaviour;
-use tandem_common::settings::exceptions::Topic;
 use tandem_database::servers::offset_text;
+use tandem_settings::exceptions::Topic;
 
 use super::{Effect, Finding, Own, database};
 use crate::survey::Seen;

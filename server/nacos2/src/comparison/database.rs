@@ -4,9 +4,9 @@
 use serde_json::Value;
 use tandem_common::compat::{Behaviour, Version};
 use tandem_common::peers::client::encode;
-use tandem_common::settings::exceptions::Topic;
-use tandem_common::settings::storage::Choice;
 use tandem_database::{Database, sql};
+use tandem_settings::exceptions::Topic;
+use tandem_settings::storage::Choice;
 
 use super::mark::{self, MarkTest};
 use super::profile::{Profile, Storage};

@@ -24,10 +24,10 @@ use futures::future::join_all;
 use tandem_cluster::lookup;
 use tandem_cluster::members::Members;
 use tandem_common::compat::{Behaviour, KEY, Version};
-use tandem_common::settings::Settings;
-use tandem_common::settings::exceptions::Topic;
-use tandem_common::settings::storage::StorageSettings;
 use tandem_database::Database;
+use tandem_settings::Settings;
+use tandem_settings::exceptions::Topic;
+use tandem_settings::storage::StorageSettings;
 
 pub use self::access::is_open;
 use self::profile::{Position, Profile};

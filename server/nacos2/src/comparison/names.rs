@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 
 use futures::future::join_all;
 use tandem_cluster::lookup;
-use tandem_common::settings::Settings;
-use tandem_common::settings::exceptions::Topic;
+use tandem_settings::Settings;
+use tandem_settings::exceptions::Topic;
 
 use super::{Effect, Finding, Own};
 use crate::link::CALL_MAX;

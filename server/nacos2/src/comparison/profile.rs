@@ -5,10 +5,10 @@
 
 use serde::{Deserialize, Serialize};
 use tandem_common::compat::Version;
-use tandem_common::settings::Settings;
-use tandem_common::settings::auth::{AuthSettings, OperatorSide};
-use tandem_common::settings::storage::StorageSettings;
 use tandem_database::Database;
+use tandem_settings::Settings;
+use tandem_settings::auth::{AuthSettings, OperatorSide};
+use tandem_settings::storage::StorageSettings;
 
 use super::{access, mark};
 

@@ -5,7 +5,7 @@
 //! Authentication is the exception: one member that requires it shows that the data is not for everybody.
 
 use tandem_common::compat::Version;
-use tandem_common::settings::exceptions::Topic;
+use tandem_settings::exceptions::Topic;
 
 use super::profile::{Position, Standing};
 use super::{Comparison, Difference, Effect};

@@ -25,12 +25,12 @@ use futures::future::join_all;
 use tandem_cluster::member::FINISHING;
 use tandem_cluster::members::Members;
 use tandem_common::clock;
-use tandem_common::settings::Settings;
 use tandem_common::tasks::{self, Tasks};
 use tandem_common::telemetry::logs::Seldom;
 use tandem_persistent::backup::restore::seed_from_registry;
 use tandem_persistent::cluster_id::ClusterId;
 use tandem_persistent::disk::folder::Folder;
+use tandem_settings::Settings;
 use tracing::{info, warn};
 
 pub use self::clients::CarriedClients;

@@ -32,7 +32,6 @@ use anyhow::{Context as _, bail};
 use bytes::Bytes;
 use prost::Message as _;
 use tandem_common::compat::{Behaviour, Version};
-use tandem_common::settings::Settings;
 use tandem_common::tasks::{self, Tasks};
 use tandem_database::Database;
 use tandem_persistent::backup::{self, Source};
@@ -41,6 +40,7 @@ use tandem_persistent::member::{RaftHost, identity, peer_of_member, reload_if_da
 use tandem_persistent::messages::{self, Response, WriteRequest};
 use tandem_raft::PeerId;
 use tandem_raft::transport::server::{Application, ApplicationCall};
+use tandem_settings::Settings;
 
 use self::group::{Common, Group};
 use self::machine::{Records as _, Shown};

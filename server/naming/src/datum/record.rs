@@ -4,7 +4,7 @@
 use indexmap::IndexMap;
 use serde::de::Error as _;
 use serde_json::value::RawValue;
-use tandem_common::java::jackson::{self, Jackson, bean};
+use tandem_java::jackson::{self, Jackson, bean};
 
 use super::instances::{read_one, received, write_instance, write_list};
 use crate::json::JsonBuffer;

@@ -12,8 +12,9 @@ use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use tandem_common::java;
-use tokio::time::{error::Elapsed, timeout};
+use tandem_java as java;
+use tokio::time::error::Elapsed;
+use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use url::Url;
 

@@ -3,7 +3,7 @@
 use std::fmt::{self, Write};
 
 use md5::{Digest, Md5};
-use tandem_common::java::{self, double_text};
+use tandem_java::{self as java, double_text};
 
 use super::{Instance, Metadata};
 

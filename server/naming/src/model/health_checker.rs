@@ -1,12 +1,11 @@
 //! How persistent instances of a cluster are checked, as JSON (compat/spec/naming-api.md §10.1).
 
 use std::borrow::Cow;
-
 use std::fmt::{self, Formatter};
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 use serde_json::value::RawValue;
-use tandem_common::java::jackson::{self, Jackson, Key, bean};
+use tandem_java::jackson::{self, Jackson, Key, bean};
 
 use super::HealthChecker;
 use crate::error::NamingError;

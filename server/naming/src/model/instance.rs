@@ -5,8 +5,8 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use serde::{Deserialize, Deserializer, Serialize};
 use smol_str::{SmolStr, ToSmolStr, format_smolstr};
-use tandem_common::java::double_text;
-use tandem_common::java::jackson::{Jackson, bean};
+use tandem_java::double_text;
+use tandem_java::jackson::{Jackson, bean};
 
 use super::{Metadata, Origin};
 

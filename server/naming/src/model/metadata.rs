@@ -5,8 +5,8 @@ use std::sync::{Arc, LazyLock};
 
 use indexmap::IndexMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use tandem_common::java::jackson::Jackson;
-use tandem_common::java::{self, jackson};
+use tandem_java as java;
+use tandem_java::jackson::{self, Jackson};
 
 use crate::error::NamingError;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use smol_str::SmolStr;
-use tandem_common::java::jackson::Jackson;
+use tandem_java::jackson::Jackson;
 
 use super::Instance;
 

@@ -3,8 +3,8 @@
 use indexmap::IndexSet;
 use serde::de::{Deserialize, Deserializer, Error};
 use serde_json::value::RawValue;
-use tandem_common::java;
-use tandem_common::java::jackson::{Jackson, bean};
+use tandem_java as java;
+use tandem_java::jackson::{Jackson, bean};
 
 use super::Selector;
 use crate::error::NamingError;

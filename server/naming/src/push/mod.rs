@@ -34,8 +34,8 @@ use round::{Round, SentPackets};
 use sockets::Sockets;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::Behaviour;
-use tandem_common::settings::Settings;
-use tandem_common::settings::push::LongestPause;
+use tandem_settings::Settings;
+use tandem_settings::push::LongestPause;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
 

@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap, HashMap};
 use std::time::Duration;
 
-use tandem_common::settings::push::LongestPause;
+use tandem_settings::push::LongestPause;
 use tokio::time::Instant;
 
 use crate::model::ServiceId;

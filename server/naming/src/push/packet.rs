@@ -4,7 +4,7 @@ use std::io::Write;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use tandem_common::java::jackson::{self, bean};
+use tandem_java::jackson::{self, bean};
 
 /// Datagrams of at least this size are compressed as a whole with gzip.
 const COMPRESS_FROM: usize = 1024;

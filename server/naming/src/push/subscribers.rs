@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use indexmap::IndexMap;
 use parking_lot::Mutex;
 use tandem_common::budget::{Asker, Budget, Share};
-use tandem_common::java;
 use tandem_common::limits::{Limits, SUBSCRIPTIONS_KEY, truncated};
+use tandem_java as java;
 
 use super::connected::Connection;
 use crate::model::{ServiceId, validate};

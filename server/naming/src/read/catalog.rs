@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
-use tandem_common::java::jackson;
 use tandem_common::name_index::{Pattern, Search};
+use tandem_java::jackson;
 
 use super::catalog_responses::{
     CatalogCluster, CatalogService, FullInstance, InstancePage, ServiceCounts, ServiceDetail, ServicePage,
@@ -115,15 +115,15 @@ pub fn page_of(
     query: &ServicesQuery<'_>,
 ) -> Result<(Vec<Arc<Service>>, usize), NamingError> {
     let Some(mut services) = services else { return Ok((Vec::new(), 0)) };
-    if !tandem_common::java::is_blank(query.search) && query.plain_search().is_none() {
-        let pattern: Vec<String> = tandem_common::java::split(query.search, "@@")
+    if !tandem_java::is_blank(query.search) && query.plain_search().is_none() {
+        let pattern: Vec<String> = tandem_java::split(query.search, "@@")
             .into_iter()
-            .map(|part| if tandem_common::java::is_blank(part) { ".*".to_owned() } else { format!(".*{part}.*") })
+            .map(|part| if tandem_java::is_blank(part) { ".*".to_owned() } else { format!(".*{part}.*") })
             .collect();
         let expression = expression(&pattern.join("@@"))?;
         services = retain(&services, |service| matches(service, &expression));
     }
-    if !tandem_common::java::is_blank(query.instance) && !services.is_empty() {
+    if !tandem_java::is_blank(query.instance) && !services.is_empty() {
         let with_port = contains_port(query.instance)?;
         services = retain(&services, |service| {
             service.read().all().any(|instance| {
@@ -155,7 +155,7 @@ fn contains_port(address: &str) -> Result<bool, NamingError> {
             _ => Err(illegal()),
         };
     }
-    let parts = tandem_common::java::split(address, ":");
+    let parts = tandem_java::split(address, ":");
     let ip = parts.first().copied().unwrap_or_default();
     match parts.len() {
         1 | 2 if ipv4(ip).is_some() => Ok(parts.len() == 2),

@@ -5,7 +5,8 @@ use std::borrow::Cow;
 use indexmap::IndexMap;
 use serde::Serialize;
 use smol_str::SmolStr;
-use tandem_common::java::{self, jackson::any_number};
+use tandem_java as java;
+use tandem_java::jackson::any_number;
 
 use super::view::clusters_in_order;
 use crate::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};

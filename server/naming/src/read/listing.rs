@@ -10,7 +10,7 @@
 
 use std::collections::HashMap;
 
-use tandem_common::java;
+use tandem_java as java;
 
 use super::view::{HostView, ServiceView};
 use crate::json::JsonBuffer;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use smol_str::SmolStr;
-use tandem_common::java;
 use tandem_common::memo::Memo;
 use tandem_common::name_index::NameIndex;
+use tandem_java as java;
 
 use crate::model::Service;
 use crate::model::validate::{group_of, name_of};

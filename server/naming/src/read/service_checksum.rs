@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use md5::{Digest, Md5};
-use tandem_common::java;
+use tandem_java as java;
 
 use super::view::clusters_in_order;
 use crate::json::JsonBuffer;

@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use tandem_common::java;
+use tandem_java as java;
 
 use super::view::{HostView, ServiceView};
 use crate::json::JsonBuffer;

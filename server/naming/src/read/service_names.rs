@@ -1,7 +1,7 @@
 //! A page of the names of services (compat/spec/naming-api.md §9.5).
 
 use serde::Serialize;
-use tandem_common::java;
+use tandem_java as java;
 
 use super::selection::{Order, Selected, Selection, retain};
 use crate::error::NamingError;

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use indexmap::IndexMap;
-use tandem_common::java;
+use tandem_java as java;
 
 use super::service_checksum;
 use crate::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};

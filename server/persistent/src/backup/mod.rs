@@ -22,7 +22,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use tandem_common::clock::now_ms;
-use tandem_common::settings::storage::StorageSettings;
 use tandem_database::tables::{NAMES, Tables};
 use tandem_database::{Database, Value};
 use tandem_naming::datum::keys::{SWITCH_KEY, list_key, meta_key};
@@ -30,6 +29,7 @@ use tandem_naming::datum::{overrides, record};
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::SwitchDomain;
 use tandem_raft::format::FORMAT;
+use tandem_settings::storage::StorageSettings;
 use tempfile::TempDir;
 
 use self::contents::Contents;

@@ -5,19 +5,18 @@ use std::io::BufRead;
 use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
-use tandem_common::settings::storage::StorageSettings;
 use tandem_database::refill::Refill;
 use tandem_database::tables::Tables;
 use tandem_naming::registry::Registry;
 use tandem_naming::switches::SwitchDomain;
 use tandem_raft::format::FORMAT;
+use tandem_settings::storage::StorageSettings;
 
 use super::file::Piece;
 use crate::disk::folder::{Folder, Seed};
 use crate::disk::salvage::Salvage;
 use crate::locks::Grant;
-use crate::state::KeyValues;
-use crate::state::locks;
+use crate::state::{KeyValues, locks};
 
 /// Replaces the data of a stopped node, and of its database server if it has one. Returns where its former folder is now.
 ///

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tandem_cluster::member::{Member, MemberState};
-use tandem_common::settings::discovery::SIZE;
 use tandem_raft::core::Configuration;
 use tandem_raft::core::message::{LogId, Request, Response, VoteRequest};
 use tandem_raft::driver::network::Network as _;
 use tandem_raft::transport::peers::Peers;
+use tandem_settings::discovery::SIZE;
 use tokio::time::{Instant, sleep};
 
 use super::host::HostedGroup;

@@ -12,7 +12,6 @@ use tandem_cluster::callers::Callers;
 use tandem_cluster::member::{HAS_LOG, Member};
 use tandem_cluster::members::Members;
 use tandem_common::listener;
-use tandem_common::settings::Settings;
 use tandem_common::tasks::Tasks;
 use tandem_raft::core::message::Status;
 use tandem_raft::core::options::{Options, Timing};
@@ -26,6 +25,7 @@ use tandem_raft::transport::client::RaftClient;
 use tandem_raft::transport::peers::Peers;
 use tandem_raft::transport::server::{Application, CONNECTIONS_MAX, RaftServer};
 use tandem_raft::{Configuration, Index, PeerId};
+use tandem_settings::Settings;
 use tokio::net::TcpListener;
 
 use super::identity::Identity;

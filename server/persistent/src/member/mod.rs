@@ -48,7 +48,6 @@ use tandem_cluster::callers::Callers;
 use tandem_cluster::member::Member;
 use tandem_cluster::members::Members;
 use tandem_cluster::readiness::Status;
-use tandem_common::settings::Settings;
 use tandem_common::tasks::{self, Tasks};
 use tandem_database::Database;
 use tandem_naming::model::ServiceId;
@@ -59,6 +58,7 @@ use tandem_raft::core::PeerId;
 use tandem_raft::driver::RaftGroup;
 use tandem_raft::format::ENTRY_BYTES_MAX;
 use tandem_raft::transport::server::{Application, ApplicationCall};
+use tandem_settings::Settings;
 use tokio::time::Instant;
 
 pub use self::carry_over::carry_over;

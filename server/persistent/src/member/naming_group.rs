@@ -13,12 +13,12 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use prost::Message as _;
 use tandem_common::clock;
-use tandem_common::settings::storage::{Choice, StorageSettings};
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_raft::driver::RaftGroup;
 use tandem_raft::format::FORMAT;
 use tandem_raft::{Configuration, Index};
+use tandem_settings::storage::{Choice, StorageSettings};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 

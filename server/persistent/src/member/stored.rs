@@ -13,7 +13,6 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use tandem_cluster::member::HAS_LOG;
 use tandem_cluster::members::Members;
-use tandem_common::settings::Settings;
 use tandem_common::telemetry::logs::Seldom;
 use tandem_common::telemetry::metrics::{self, Repair};
 use tandem_raft::core::store::{Store as _, StoreError};
@@ -21,6 +20,7 @@ use tandem_raft::core::{Configuration, PeerId};
 use tandem_raft::snapshot::Archive;
 use tandem_raft::store::Journal;
 use tandem_raft::transport::client::RaftClient;
+use tandem_settings::Settings;
 use tokio::task::spawn_blocking;
 use tracing::{error, warn};
 

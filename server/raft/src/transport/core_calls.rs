@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tandem_grpc_wire::frame;
 
-use super::convert;
-use super::frame;
 use super::server::{Called, RaftServer, decode, later};
-use super::wire;
+use super::{convert, wire};
 use crate::core::PeerId;
 use crate::core::message::{RaftError, Request, Response};
 use crate::driver::RaftGroup;

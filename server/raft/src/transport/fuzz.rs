@@ -2,8 +2,9 @@
 
 use bytes::{Buf as _, Bytes};
 use prost::Message as _;
+use tandem_grpc_wire::frame;
 
-use super::{convert, frame, wire};
+use super::{convert, wire};
 use crate::core::memory::MemoryStore;
 use crate::core::message::{CallId, Input, Output, RaftError, Request, Response};
 use crate::core::options::Options;

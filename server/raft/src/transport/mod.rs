@@ -16,7 +16,6 @@ pub mod cli_client;
 pub mod client;
 mod convert;
 mod core_calls;
-pub mod frame;
 pub(crate) mod fuzz;
 pub mod peers;
 pub mod server;

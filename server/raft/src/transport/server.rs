@@ -29,11 +29,11 @@ use tracing::debug;
 
 pub use super::admission::{Admission, Duplex};
 use super::admission::{Admitted, CLUSTER, PROOF, Places};
-use super::frame::{self, Answer, Code, Failure};
 use super::wire;
 use super::{CLI, MESSAGE_BYTES_MAX, METHOD, RAFT};
 use crate::driver::RaftGroup;
 use crate::driver::network::Readers;
+use tandem_grpc_wire::frame::{self, Answer, Code, Failure};
 
 /// Maximum number of connections. Two members have one or two with each other.
 pub const CONNECTIONS_MAX: usize = 256;

@@ -1,7 +1,7 @@
 //! Owners and scopes, on every path to the data of an entry.
 
 use serde_json::{Value, json};
-use tandem_server::http::routes;
+use tandem_http_api::routes;
 
 use super::{KINDS, data, draft, named, release, served};
 use crate::clients::{Api, PASSWORD, Sdk, closed_node, encoded};

@@ -4,13 +4,12 @@
 use std::net::IpAddr;
 
 use tandem_cluster::member::MemberState;
-use tandem_common::settings::trusted::Trusted;
-use tandem_server::http::connection::head::Head;
-use tandem_server::http::pipeline;
-use tandem_server::http::routes::{self, Caller, Router};
+use tandem_http_api::pipeline;
+use tandem_http_api::routes::{self, Caller, Router};
+use tandem_http_server::connection::head::Head;
+use tandem_settings::trusted::Trusted;
 
-use super::raw;
-use super::*;
+use super::{raw, *};
 
 /// Every route that changes something is named here, so that a new one is not open by accident.
 const FOR_CLIENTS: [(&str, &str); 33] = [

@@ -65,7 +65,7 @@ fn payload(kind: &str, json: &Value, headers: &HashMap<String, String>) -> Paylo
 
 /// A message as it travels in a stream of HTTP/2.
 pub(crate) fn framed(kind: &str, json: &Value) -> Bytes {
-    tandem_raft::transport::frame::framed(&payload(kind, json, &HashMap::new()))
+    tandem_grpc_wire::frame::framed(&payload(kind, json, &HashMap::new()))
 }
 
 fn message(payload: Payload) -> Message {

@@ -15,8 +15,8 @@ mod tunnel;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tandem_common::settings::Settings;
-use tandem_server::grpc;
+use tandem_grpc as grpc;
+use tandem_settings::Settings;
 use tandem_test_support::wait::eventually_ok;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;

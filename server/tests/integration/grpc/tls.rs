@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::json;
-use tandem_common::settings::tls::TlsSettings;
-use tandem_server::grpc::tls::Tls;
+use tandem_node::tls::grpc::Tls;
+use tandem_settings::tls::TlsSettings;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 

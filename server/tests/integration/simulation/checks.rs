@@ -32,13 +32,12 @@ use tandem_common::peers::client::{BEATS, WRITES};
 use tandem_common::peers::transport::Call;
 use tandem_common::simulation::elapsed_ms;
 use tandem_naming::expiry::beat_grace::SETTLING_MS;
-use tandem_naming::model::checksum;
-use tandem_naming::model::{Instance, InstanceKey, ServiceId};
+use tandem_naming::model::{Instance, InstanceKey, ServiceId, checksum};
+use tandem_node::Node;
 
 use super::connection_checks::ConnectionChecks;
 use super::network::Host;
 use super::plan::Plan;
-use tandem_server::node::Node;
 
 /// The owner removes an instance after this time without a beat, ms.
 const DELETE_MS: u64 = 30_000;

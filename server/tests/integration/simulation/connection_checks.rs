@@ -16,7 +16,7 @@ use std::collections::HashSet;
 use parking_lot::Mutex;
 use tandem_common::simulation::elapsed_ms;
 use tandem_naming::model::{Instance, ServiceId};
-use tandem_server::node::Node;
+use tandem_node::Node;
 
 use super::plan::Plan;
 

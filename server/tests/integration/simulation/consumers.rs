@@ -14,7 +14,7 @@ use tandem_common::simulation::elapsed_ms;
 use tandem_naming::changes::{Change, Changes};
 use tandem_naming::model::ServiceId;
 use tandem_naming::read::service_info::InfoQuery;
-use tandem_server::node::Node;
+use tandem_node::Node;
 
 use super::connection_checks::{port, service_of};
 use super::network::Host;

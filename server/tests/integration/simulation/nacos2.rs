@@ -6,10 +6,10 @@ use std::sync::Arc;
 use futures::future::join_all;
 use tandem_cluster::reporter::Reporter;
 use tandem_common::compat::{Compat, MEMBER_KEY, Version};
-use tandem_common::settings::Settings;
-use tandem_common::settings::flags::Flags;
 use tandem_nacos2::{MemberProtocol, Parts};
-use tandem_server::node::Node;
+use tandem_node::Node;
+use tandem_settings::Settings;
+use tandem_settings::flags::Flags;
 
 use super::network::Host;
 

@@ -15,16 +15,16 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tandem_common::peers::transport::{AnswerBody, Call, PeerError};
 use tandem_common::simulation::{self, Answer, Process, Scheduler, elapsed_ms};
+use tandem_http_api::{pipeline, routes};
+use tandem_http_server::connection::head::Head;
+use tandem_http_server::response::Response;
 use tandem_nacos2::MemberProtocol;
+use tandem_node::Node;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
 use super::checks::Checks;
 use super::plan::Plan;
-use tandem_server::http::connection::head::Head;
-use tandem_server::http::response::Response;
-use tandem_server::http::{pipeline, routes};
-use tandem_server::node::Node;
 
 /// The node number of clients.
 pub(super) const OUTSIDE: usize = usize::MAX;

@@ -13,21 +13,20 @@ use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::ring::Ring;
 use tandem_common::flaw::Flaw;
 use tandem_common::peers::transport::Call;
-use tandem_common::settings::discovery::Discovery;
-use tandem_common::settings::{LookupKind, Settings};
 use tandem_common::simulation::{Clock, Process};
 use tandem_naming::expiry::empty_services::EMPTY_RUNS;
+use tandem_node::Node;
+use tandem_settings::discovery::Discovery;
+use tandem_settings::{LookupKind, Settings};
 use tokio::time::{Instant, sleep};
 
 use super::checks::{CLIENT_IP, Violation, service, shown};
 use super::clients::Client;
-use super::connections;
 use super::consumers::Consumers;
-use super::nacos2;
 use super::network::{Connected, FIRST_PORT, Host, Network, OUTSIDE, Port, address, index};
 use super::operator::{OUTLAST, Operator};
 use super::plan::{BY_PORT, OF_NACOS_2, ONE_VICTIM, Plan};
-use tandem_server::node::Node;
+use super::{connections, nacos2};
 
 /// Time after the last fault until the nodes must agree.
 const AGREE: Duration = Duration::from_secs(20);

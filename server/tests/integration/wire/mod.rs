@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use tandem_common::limits::Limits;
-use tandem_common::settings::Settings;
-use tandem_server::http::server;
-use tandem_server::node::Node;
+use tandem_http_api::server;
+use tandem_node::Node;
+use tandem_settings::Settings;
 use tandem_test_support::process::async_listener;
 use tandem_test_support::wait::eventually;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

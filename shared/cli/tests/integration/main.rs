@@ -7,7 +7,7 @@ mod documented;
 use std::ffi::OsString;
 use std::path::Path;
 
-use tandem_server::cli::CommandLine;
+use tandem_admin::CommandLine;
 
 /// Moves to the root of the workspace, where the documented commands run.
 fn enter_workspace() {

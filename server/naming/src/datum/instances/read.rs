@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use indexmap::{IndexMap, IndexSet};
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
-use tandem_common::java::jackson::{self, bean};
+use tandem_java::jackson::{self, bean};
 
 use crate::datum::keys::{ephemeral_key, ephemeral_service};
 use crate::model::validate::stored_weight;

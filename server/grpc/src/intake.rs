@@ -1,0 +1,119 @@
+//! Lets `h2` read a connection in portions.
+//!
+//! `h2` parses all that the socket holds before it hands out the first call, and keeps the memory for those calls until the
+//! connection ends. With portions, a burst waits in the socket while its first calls are answered.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll, ready};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+/// Bytes after which reading stops. The last read may exceed this, because the buffer of `h2` is larger.
+const PORTION_BYTES: usize = 4 * 1024;
+
+/// The bytes of the current portion.
+#[derive(Default)]
+pub(crate) struct Intake(Arc<AtomicUsize>);
+
+impl Intake {
+    pub(crate) fn limit<S>(&self, stream: S) -> Portioned<S> {
+        Portioned { stream, read: Arc::clone(&self.0) }
+    }
+
+    /// Begins the next portion. Must be called whenever no call is left to accept: only this wakes a reader that was stopped.
+    pub(crate) fn allow_more(&self, context: &Context<'_>) {
+        if self.0.swap(0, Relaxed) >= PORTION_BYTES {
+            context.waker().wake_by_ref();
+        }
+    }
+}
+
+/// Wraps a stream. Reads return `Pending` at the end of a portion.
+pub(crate) struct Portioned<S> {
+    stream: S,
+    read: Arc<AtomicUsize>,
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for Portioned<S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        if self.read.load(Relaxed) >= PORTION_BYTES {
+            return Poll::Pending;
+        }
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
+        self.read.fetch_add(buffer.filled().len() - before, Relaxed);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<S: AsyncWrite + Unpin> AsyncWrite for Portioned<S> {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::{Wake, Waker};
+
+    use futures::FutureExt as _;
+    use tokio::io::AsyncReadExt as _;
+
+    use super::*;
+
+    #[derive(Default)]
+    struct Wakes(AtomicUsize);
+
+    impl Wake for Wakes {
+        fn wake(self: Arc<Self>) {
+            self.0.fetch_add(1, Relaxed);
+        }
+    }
+
+    #[test]
+    fn a_burst_is_read_in_portions_and_only_a_stopped_reader_is_woken() {
+        let wakes = Arc::new(Wakes::default());
+        let waker = Waker::from(Arc::clone(&wakes));
+        let burst: Vec<u8> = (0..=255).cycle().take(10 * PORTION_BYTES).collect();
+        let intake = Intake::default();
+        let (mut stream, mut read) = (intake.limit(burst.as_slice()), Vec::new());
+        let mut buffer = [0; PORTION_BYTES / 2];
+        for portion in 1..=10 {
+            while let Some(count) = stream.read(&mut buffer).now_or_never() {
+                read.extend_from_slice(&buffer[..count.unwrap()]);
+            }
+            assert_eq!(read, burst[..portion * PORTION_BYTES]);
+            intake.allow_more(&Context::from_waker(&waker));
+            intake.allow_more(&Context::from_waker(&waker));
+            assert_eq!(wakes.0.load(Relaxed), portion);
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! MCP servers, agents and prompts (compat/spec/ai-registries.md). Clients poll them; nothing is pushed.
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tandem_ai::error::{AiError, NO_SERVER_VERSION};
+use tandem_ai::library::{Choice, Kind, ShownContent};
+use tandem_ai::{Registries, agent, json, mcp};
+use tandem_auth::User;
+use tandem_config::permitted::Requester;
+use tandem_naming::model::{Instance, ServiceId};
+
+use super::config::{configs, source};
+use super::{Answer, INVALID_PARAM, LIST_MAX, NOT_IMPLEMENTED, NOT_MODIFIED, Refusal, Request, success, success_with};
+
+pub(super) const RELEASE_SERVER: &str = "ReleaseMcpServerRequest";
+pub(super) const QUERY_SERVER: &str = "QueryMcpServerRequest";
+pub(super) const SERVER_ENDPOINT: &str = "McpServerEndpointRequest";
+pub(super) const RELEASE_CARD: &str = "ReleaseAgentCardRequest";
+pub(super) const QUERY_CARD: &str = "QueryAgentCardRequest";
+pub(super) const AGENT_ENDPOINT: &str = "AgentEndpointRequest";
+pub(super) const AGENT_ENDPOINTS: &str = "BatchAgentEndpointRequest";
+pub(super) const QUERY_PROMPT: &str = "QueryPromptRequest";
+
+const REGISTER: &str = "registerEndpoint";
+const DEREGISTER: &str = "deregisterEndpoint";
+const REGISTER_ALL: &str = "batchRegisterEndpoint";
+
+/// The fields of all requests about MCP servers.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct AboutServer {
+    namespace_id: String,
+    mcp_name: String,
+    version: String,
+    address: String,
+    port: i32,
+    r#type: String,
+    create_draft: bool,
+    #[serde(flatten)]
+    release: mcp::Release,
+}
+
+/// The fields of all requests about agents.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct AboutAgent {
+    namespace_id: String,
+    agent_name: String,
+    version: String,
+    registration_type: Option<String>,
+    agent_card: Option<agent::Card>,
+    set_as_latest: bool,
+    endpoint: Option<agent::Endpoint>,
+    endpoints: Vec<agent::Endpoint>,
+    r#type: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct AboutPrompt {
+    namespace_id: String,
+    prompt_key: String,
+    version: String,
+    label: String,
+    md5: String,
+}
+
+/// The field that a response has beside the usual ones.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+enum Field<'a> {
+    McpId(String),
+    McpServerDetailInfo(Value),
+    AgentCardDetailInfo(Value),
+    PromptInfo(ShownContent),
+    Type(&'a str),
+}
+
+impl From<AiError> for Refusal {
+    fn from(error: AiError) -> Self {
+        error.convert(|code, cause| Refusal::answer(code.status, cause))
+    }
+}
+
+impl Request<'_> {
+    /// The fields of the request, and its user.
+    async fn about_entry<T: DeserializeOwned>(&self) -> Result<(T, Option<User>), Refusal> {
+        let user = self.user().await?;
+        Ok((json::parse(self.json).map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))?, user))
+    }
+
+    /// The user of a client that has logged in although only operators must.
+    async fn optional_user(&self) -> Option<User> {
+        self.client.node.auth().ok()?.identify(self.credentials()).await.ok()
+    }
+
+    fn registries<'a>(&'a self, user: Option<&'a User>, namespace: &'a str) -> Result<Registries<'a>, Refusal> {
+        self.registries_for(self.requester(user), namespace)
+    }
+
+    fn registries_for<'a>(&'a self, requester: Requester<'a>, namespace: &'a str) -> Result<Registries<'a>, Refusal> {
+        let node = &self.client.node;
+        let state = node.ai_state().map_err(|why| Refusal::answer(NOT_IMPLEMENTED, why))?;
+        Ok(Registries::new(configs(self.client)?, &node.naming, state, requester, namespace)?)
+    }
+
+    /// A connection has one set of endpoints in a service, as with instances.
+    async fn set_endpoints(&self, kind: &str, service: ServiceId, instances: Vec<Instance>) -> Result<(), Refusal> {
+        match kind {
+            REGISTER => self.client.session.register(service, instances).await?,
+            DEREGISTER => self.client.session.deregister(service, instances.into_iter().next()).await,
+            other => {
+                let why = format!("parameter `type` should be {REGISTER} or {DEREGISTER}, but was {other}");
+                return Err(Refusal::answer(INVALID_PARAM, why));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn required<'a>(parameter: &str, value: &'a str) -> Result<&'a str, Refusal> {
+    let missing = || Refusal::answer(INVALID_PARAM, format!("parameters `{parameter}` can't be empty or null"));
+    Some(value).filter(|value| !value.trim().is_empty()).ok_or_else(missing)
+}
+
+pub(super) async fn release_server(request: Request<'_>) -> Answer {
+    let (fields, user): (AboutServer, _) = request.about_entry().await?;
+    let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
+    if fields.create_draft {
+        return Err(Refusal::answer(NOT_IMPLEMENTED, "Tandem does not support drafts of MCP servers"));
+    }
+    let id = registries.release_mcp_server(fields.release, &source(&request, user.as_ref())).await?;
+    Ok(success_with(&Field::McpId(id)))
+}
+
+pub(super) async fn query_server(request: Request<'_>) -> Answer {
+    let (fields, user): (AboutServer, _) = request.about_entry().await?;
+    let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
+    match registries.mcp_server("", required("mcpName", &fields.mcp_name)?, &fields.version).await {
+        Err(AiError::Refused(NO_SERVER_VERSION, cause)) => Err(Refusal::thrown(NO_SERVER_VERSION.status, cause)),
+        found => Ok(success_with(&Field::McpServerDetailInfo(json::without_nulls(&found?)))),
+    }
+}
+
+pub(super) async fn server_endpoint(request: Request<'_>) -> Answer {
+    let (AboutServer { namespace_id, mcp_name, version, address, port, r#type, .. }, user) =
+        request.about_entry().await?;
+    let registries = request.registries(user.as_ref(), &namespace_id)?;
+    let (service, instance) =
+        registries.mcp_endpoint(required("mcpName", &mcp_name)?, &version, &address, port).await?;
+    request.set_endpoints(&r#type, service, vec![instance]).await?;
+    Ok(success_with(&Field::Type(&r#type)))
+}
+
+pub(super) async fn release_card(request: Request<'_>) -> Answer {
+    let (fields, user): (AboutAgent, _) = request.about_entry().await?;
+    let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
+    let card =
+        fields.agent_card.ok_or_else(|| Refusal::answer(INVALID_PARAM, "parameters `agentCard` can't be null"))?;
+    let registration_type =
+        fields.registration_type.as_deref().filter(|it| !it.is_empty()).unwrap_or(agent::BY_SERVICE);
+    registries.release_agent(card, registration_type, fields.set_as_latest, &source(&request, user.as_ref())).await?;
+    Ok(success())
+}
+
+pub(super) async fn query_card(request: Request<'_>) -> Answer {
+    let (fields, user): (AboutAgent, _) = request.about_entry().await?;
+    let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
+    let (name, registration_type) =
+        (required("agentName", &fields.agent_name)?, fields.registration_type.unwrap_or_default());
+    let card = registries.agent_card(name, &fields.version, &registration_type).await?;
+    Ok(success_with(&Field::AgentCardDetailInfo(json::without_nulls(&card))))
+}
+
+/// One endpoint, or with `is_batch` all that the client has of a version.
+pub(super) async fn agent_endpoints(request: Request<'_>, is_batch: bool) -> Answer {
+    let (fields, user): (AboutAgent, _) = request.about_entry().await?;
+    let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
+    let (kind, endpoints) =
+        if is_batch { (REGISTER, fields.endpoints) } else { (&*fields.r#type, fields.endpoint.into_iter().collect()) };
+    if endpoints.len() > LIST_MAX {
+        return Err(Refusal::answer(INVALID_PARAM, format!("a batch has at most {LIST_MAX} endpoints")));
+    }
+    let (service, instances) = registries.agent_endpoints(required("agentName", &fields.agent_name)?, endpoints)?;
+    request.set_endpoints(kind, service, instances).await?;
+    Ok(if is_batch { success_with(&Field::Type(REGISTER_ALL)) } else { success() })
+}
+
+pub(super) async fn query_prompt(request: Request<'_>) -> Answer {
+    let (AboutPrompt { namespace_id, prompt_key, version, label, md5 }, user) = request.about_entry().await?;
+    let optional_user;
+    let requester = match request.requester(user.as_ref()) {
+        Requester::OpenClient(_) => {
+            optional_user = request.optional_user().await;
+            Requester::OpenClient(optional_user.as_ref())
+        }
+        requester => requester,
+    };
+    let registries = request.registries_for(requester, &namespace_id)?;
+    let entry = registries.entry(Kind::Prompt, required("promptKey", &prompt_key)?).await?;
+    let version = entry.served(Choice { version: &version, label: &label })?;
+    if version.md5 == md5 {
+        return Err(Refusal::answer(NOT_MODIFIED, "prompt data is up to date"));
+    }
+    let respond = |content| success_with(&Field::PromptInfo(entry.shown_prompt(version, content).without_nulls()));
+    Ok(registries.with_content(&entry, version, respond).await?)
+}
+
+/// Reads these bytes as every kind of request.
+#[cfg(any(feature = "fuzz", fuzzing))]
+pub(super) fn parse(bytes: &[u8]) {
+    let _ = (json::parse::<AboutServer>(bytes), json::parse::<AboutAgent>(bytes), json::parse::<AboutPrompt>(bytes));
+}
