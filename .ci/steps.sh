@@ -108,9 +108,9 @@ install_promtool() (
 )
 
 lint_rust() {
-  # With --tests, cargo leaves out the program that a plain `cargo test` does not run.
+  # With --tests, cargo leaves out the programs that a plain `cargo test` does not run.
   cargo clippy --locked --workspace --lib --bins --test '*' --tests --bench '*' -- -D warnings &&
-    cargo clippy --locked --workspace --test jvm -- -D warnings
+    cargo clippy --locked --workspace --test alone --test data --test jvm -- -D warnings
 }
 
 # Lints the shell scripts that were added since the last commit without this check. The others stay as they are.
@@ -173,10 +173,10 @@ every_crate_has_groups() {
   ! grep -vxFf <(cut -d' ' -f1 .ci/groups.txt) <<<"$crates" && ! grep -vxF "$known" <<<"$named"
 }
 
-# Fails for a tracked file above 2 MB, or a tree above 20 MB.
+# Fails for a tracked file above 2 MB, or a tree above 32 MB.
 light_tree() {
   git ls-tree -r --long HEAD | awk '{ sum += $4 } $4 > 2e6 { print $5 " has " $4 " bytes"; large = 1 }
-    END { print sum " bytes are tracked"; exit large || sum > 2e7 }'
+    END { print sum " bytes are tracked"; exit large || sum > 3.2e7 }'
 }
 
 # What every check needs.

@@ -11,6 +11,7 @@ use tandem_auth::resource;
 use tandem_auth::token::Tokens;
 use tandem_cluster::conf_syntax;
 use tandem_cluster::member::{Member, Outcome};
+use tandem_common::compat::Compat;
 use tandem_distro::from_strangers;
 use tandem_grpc as grpc;
 use tandem_http_api::form::Pairs;
@@ -56,7 +57,10 @@ impl Place {
         let port = runtime.block_on(async {
             let listener = TcpListener::bind("127.0.0.1:0").await?;
             let port = listener.local_addr()?.port();
-            let node = Node::new(Settings::loopback(std::env::temp_dir().join("tandem-fuzz"), PORT));
+            let node = Node::new(Settings {
+                compat: Compat::OF_1_4,
+                ..Settings::loopback(std::env::temp_dir().join("tandem-fuzz"), PORT)
+            });
             node.status.consensus_is_ready();
             node.status.started();
             tokio::spawn(server::serve(listener, None, Arc::clone(&node), std::future::pending()));

@@ -248,7 +248,7 @@ fn say_where(settings: &Settings) {
     let place = host.map_or_else(|| settings.address(), |host| SocketAddr::new(host, settings.port).to_string());
     let scheme = if settings.https.is_some() { "https" } else { "http" };
     let reach = if host.is_some_and(|host| host.is_loopback()) { "(reachable only from this machine)" } else { "" };
-    let page = if settings.has_console { "console" } else { "status page" };
+    let page = if settings.has_console { "console" } else { "HTTP API" };
     tracing::info!("the {page} is at {scheme}://{place}{}/ {reach}", settings.context_path);
 }
 

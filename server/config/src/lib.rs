@@ -12,7 +12,7 @@
 //! - [`store`]: the official tables
 //! - [`releases`]: formal, beta and tag, and which one a client gets; [`labels`]: gray releases by labels
 //! - [`cache`]: all releases in memory; `quoted`: their contents as JSON; `pages`: lists of them
-//! - `polls`, [`probe`], [`poll_time`]: clients that wait for changes
+//! - [`polls`], [`probe`], [`poll_time`]: clients that wait for changes
 //! - `change`: a write with what follows it; [`notices`]: tells other members
 //! - `sync`: finds changes without a message
 //! - `retention`: deletes old versions

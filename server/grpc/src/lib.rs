@@ -3,7 +3,6 @@
 //!
 //! # Layout
 //! - [`server`]: the port; each TCP connection is one client
-//! - [`tls`]: TLS beside plain text on that port
 //! - `intake`, `outlet`: read a connection in portions; send its frames together
 //! - `calls`: limits the memory of open calls
 //! - `turns`: shares the processors between the addresses of clients

@@ -9,7 +9,7 @@ use tandem_node::Node;
 
 use crate::error_page;
 use crate::request::Request;
-use crate::routes::Router;
+use crate::route::Router;
 
 /// The file that a request asks for; `None` when the operator names no console, or for any other path.
 pub(crate) async fn find(node: &Node, router: &Router, request: &Request) -> Option<Response> {

@@ -2,11 +2,11 @@
 
 use jiff::Timestamp;
 use serde::Serialize;
-use tandem_http_server::response::{JSON, Response};
+use tandem_http_server::response::{JSON, Response, TEXT};
 use tandem_http_server::tomcat::reason;
 
+use crate::api_error::ApiError;
 use crate::content_type::Accept;
-use crate::response::ApiError;
 
 #[derive(Serialize)]
 struct ErrorObject<'a> {
@@ -79,4 +79,22 @@ pub(crate) fn of_error(error: &ApiError, accept: Accept<'_>) -> Response {
 /// An answer that consists only of a status.
 pub(crate) fn empty(status: u16) -> Response {
     Response { status, ..Response::default() }
+}
+
+/// Sets the content type. Strings have any type that the client accepts. JSON objects are refused if the client does
+/// not accept JSON.
+pub(crate) fn negotiate(mut response: Response, accept: Accept<'_>) -> Response {
+    match response.content_type.as_deref() {
+        _ if response.is_fixed => {}
+        Some(TEXT) => match accept.of_text() {
+            Some(content_type) => response.content_type = Some(content_type),
+            None => return empty(406),
+        },
+        Some(JSON) if response.chunked => match accept.of_json() {
+            Some(content_type) => response.content_type = Some(content_type),
+            None => return not_acceptable(accept),
+        },
+        _ => {}
+    }
+    response
 }

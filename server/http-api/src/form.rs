@@ -18,14 +18,14 @@ const SCOPES: [&str; 3] = ["tenant", "namespaceId", "casMd5"];
 
 /// All names and values in the order sent, with repeated names, up to a limit. Parsing takes linear time for any input.
 #[derive(Debug)]
-pub(crate) struct Pairs {
+pub struct Pairs {
     sent: Vec<Param>,
     max: usize,
 }
 
 impl Pairs {
     /// Reads at most `max` parameters and ignores the rest without an error, as Tomcat does (`maxParameterCount`).
-    pub(crate) fn at_most(max: usize) -> Self {
+    pub fn at_most(max: usize) -> Self {
         Pairs { sent: Vec::with_capacity(USUAL), max }
     }
 
@@ -34,7 +34,7 @@ impl Pairs {
     }
 
     /// Adds `a=b&c=d`. A pair with a broken percent sequence is dropped, unless it is one of [`SCOPES`].
-    pub(crate) fn add_urlencoded(&mut self, text: &[u8]) {
+    pub fn add_urlencoded(&mut self, text: &[u8]) {
         for pair in text.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             if self.is_full() {
                 return;
@@ -60,7 +60,7 @@ impl Pairs {
     ///
     /// # Errors
     /// The message for a broken percent sequence, which refuses the whole request. `POST` forms only lose the pair.
-    pub(crate) fn add_spring_form(&mut self, body: &[u8], charset: Charset) -> Result<(), String> {
+    pub fn add_spring_form(&mut self, body: &[u8], charset: Charset) -> Result<(), String> {
         for pair in charset.decode(body).split('&').map(java::trim).filter(|pair| !pair.is_empty()) {
             if self.is_full() {
                 return Ok(());
@@ -72,7 +72,7 @@ impl Pairs {
     }
 
     /// Adds the text fields of a `multipart/form-data` body. Files are ignored.
-    pub(crate) fn add_multipart(&mut self, boundary: &str, body: &[u8]) {
+    pub fn add_multipart(&mut self, boundary: &str, body: &[u8]) {
         let delimiter = format!("--{boundary}");
         let mut delimiters = memmem::find_iter(body, delimiter.as_bytes()).peekable();
         while let Some(at) = delimiters.next()
@@ -103,7 +103,7 @@ impl Pairs {
 
     /// Chooses one value per name. On the naming API it is the first in the Java hash order of the distinct values
     /// (`by_hash`), elsewhere the first that was sent.
-    pub(crate) fn into_params(self, by_hash: bool) -> Params {
+    pub fn into_params(self, by_hash: bool) -> Params {
         /// Up to this many parameters, comparing all names takes less time than hashing each.
         const FEW: usize = 32;
         let is_first = |(at, param): (usize, &Param)| self.sent.iter().take(at).all(|known| known.name != param.name);

@@ -1,6 +1,6 @@
 //! Relays a write to the owner of its service (the official `DistroFilter`, compat/spec/distro.md §5): registrations,
 //! updates, removals and beats of instances, and their health. Reads, and writes of services, are served by every node.
-//! The routes in [`super::api`] say it with `Route::forwarded`.
+//! The routes say it with `Endpoints::forwarded`.
 //!
 //! | request | result |
 //! |---|---|
@@ -15,7 +15,6 @@
 //! [`tandem_naming_service::forward`] decides what else this node does.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -26,21 +25,19 @@ use tandem_common::telemetry::logs::Seldom;
 use tandem_distro::forward_writes::{Kind, Write};
 use tandem_http_server::response::{JSON, Response};
 use tandem_java as java;
-use tandem_naming::model::ServiceId;
+use tandem_naming::model::{InstanceKey, ServiceId};
 use tandem_naming_service::audited;
 use tandem_naming_service::forward::{Effect, FORWARDED_BY_TANDEM, MISDIRECTED, MISDIRECTED_STATUS};
 use tandem_naming_service::permitted::resource_of;
 use tandem_naming_service::v1::{self, Single};
 use tandem_node::Node;
 
-use crate::api::{instance, instance_beat};
 use crate::content_type::{self, Accept};
-use crate::request::{Params, Request};
-use crate::routes::Route;
-use crate::{error_page, pipeline};
-
-/// `User-Agent` of official nodes. A request with it is never forwarded again.
-pub(crate) const PEER_AGENT: &str = "Nacos-Server";
+use crate::error_page;
+use crate::handlers::instances::heartbeat::{self, Acknowledgement};
+use crate::handlers::instances::parameters::{address, service_id};
+use crate::request::{PEER_AGENT, Params, Request};
+use crate::route::Route;
 
 static VIEWS_DIFFER: Seldom = Seldom::every(Duration::from_secs(1));
 
@@ -72,7 +69,7 @@ pub(crate) fn audit(route: &Route, request: &Request, answer: &Response) {
 
 /// Forwards a request unless this node owns the service. Called for forwarded routes only, after the service name was
 /// grouped. `sent_name` is the name as the client wrote it, which the owner gets.
-pub(crate) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, sent_name: Option<&str>) -> Filtered {
+pub(crate) async fn relay(node: &Node, route: &Route, request: &Request, sent_name: Option<&str>) -> Filtered {
     if node.settings.standalone {
         return Filtered::Here;
     }
@@ -81,7 +78,7 @@ pub(crate) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, se
         let message = "Server failed,caused: Cannot invoke \"String.hashCode()\" because \"serviceName\" is null;";
         return Filtered::Answered(error_page::spring(500, message, &request.raw_path, Accept(&accept())));
     };
-    if node.naming.owns(name) || route.write == Some(Kind::Update) && instance::is_layered(node, &request.params) {
+    if node.naming.owns(name) || route.write == Some(Kind::Update) && is_layered(node, &request.params) {
         return Filtered::Here;
     }
     if request.header("user-agent").contains(PEER_AGENT) {
@@ -91,10 +88,11 @@ pub(crate) async fn relay(node: &Arc<Node>, route: &Route, request: &Request, se
     }
     let Some(owner) = node.naming.owner(name) else { return Filtered::Here };
     if usual_write(route) == Some(Kind::Beat)
-        && let Some((id, key)) = instance_beat::named(&request.params)
+        && let Some((id, key)) = heartbeat::named_instance(&request.params)
         && let Some(known) = node.distro.answer_beat(&owner, id, key)
     {
-        let answer = pipeline::negotiate(instance_beat::written(node, Some(known)), Accept(&accept()));
+        let answer =
+            error_page::negotiate(Acknowledgement::of(node.into(), Some(known)).render_for_1_4(), Accept(&accept()));
         return Filtered::Answered(as_forwarded(answer));
     }
     let send = |owner: SmolStr| async move { send(node, route, request, sent_name, &owner).await };
@@ -125,13 +123,24 @@ fn is_ephemeral(params: &Params) -> Option<bool> {
     params.get("ephemeral").map(|text| java::lang_bool(java::trim(text)))
 }
 
+/// Whether changes to the instance that the parameters name are a layer over its registration.
+fn is_layered(node: &Node, params: &Params) -> bool {
+    let named = service_id(params).ok().zip(address(node.into(), params).ok());
+    named.is_some_and(|(id, instance)| node.naming.is_layered(&id, &instance.key()))
+}
+
+/// The instance that the parameters name, if it is ephemeral.
+fn ephemeral_key(node: &Node, params: &Params) -> Option<InstanceKey> {
+    address(node.into(), params).ok().filter(|instance| instance.ephemeral).map(|instance| instance.key())
+}
+
 fn effect(node: &Node, route: &Route, params: &Params) -> Effect {
     match route.write {
         Some(Kind::Beat) => Effect::default(),
         kind => Effect {
-            service: instance::service_id(params).ok(),
+            service: service_id(params).ok(),
             is_persistent: is_ephemeral(params) == Some(false),
-            removed: kind.filter(|kind| *kind == Kind::Deregister).and_then(|_| instance::ephemeral_key(node, params)),
+            removed: kind.filter(|kind| *kind == Kind::Deregister).and_then(|_| ephemeral_key(node, params)),
         },
     }
 }

@@ -15,7 +15,7 @@ use tandem_auth::resource::{self, Action, Kind};
 use tandem_auth::{Credentials, Denied, User};
 use tandem_common::budget::Asker;
 use tandem_common::telemetry::audit;
-use tandem_config::permitted::{Permitted, Requester, is_library_group};
+use tandem_config::permitted::{Requester, is_library_group};
 use tandem_http_server::response::{JSON, Response};
 use tandem_java as java;
 use tandem_naming::model::health_checker::Secrets;
@@ -25,38 +25,10 @@ use tandem_node::Node;
 use tandem_settings::auth::OperatorSide;
 
 use crate::content_type::{self, Accept};
+use crate::render::Api;
 use crate::request::{OpenClient, Params, Request};
-use crate::response::ApiError;
-use crate::routes::{Caller, Family, Route};
-use crate::{cors, error_page, later, sites};
-
-/// Kind of data that an endpoint reads or changes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Resource {
-    /// The service that the parameters name, or all services of the namespace.
-    Service,
-    /// As `Service`, for the paths of clients before 1.0 with their parameter `dom`.
-    LegacyService,
-    /// The configuration that the parameters name, or all configurations of the namespace.
-    Config,
-    /// The service that the parameters of `/v2` and `/v3` name.
-    NamedService,
-    /// All services of the namespace in `namespaceId`.
-    Services,
-    /// The configuration that the parameters of `/v2` and `/v3` name, with its group in this parameter.
-    NamedConfig(&'static str),
-    /// All configurations of the namespace in `namespaceId`.
-    Configs,
-    /// As `FoundConfigs`, for services.
-    FoundServices,
-    /// Configurations that the parameters do not name: every user passes, and the controller checks the permission for
-    /// each of them (`Request::check`).
-    FoundConfigs,
-    /// Data of all namespaces, which members exchange.
-    Everything,
-    /// A constant name.
-    Named(&'static str),
-}
+use crate::route::{Caller, Family, Guard, Resource, Route};
+use crate::{cors, error_page, sites};
 
 impl Resource {
     /// The name that permissions must match. `None` if only the service knows what is touched.
@@ -73,7 +45,7 @@ impl Resource {
                 resource::of_service(&params.optional("namespaceId", ""), "DEFAULT_GROUP", param("dom"))
             }
             Resource::NamedService => {
-                let [namespace, group, name] = later::service_names(params);
+                let [namespace, group, name] = params.service_names();
                 resource::of_service(namespace, group, name)
             }
             Resource::Everything => resource::ADMIN.to_owned(),
@@ -87,15 +59,6 @@ impl Resource {
     fn is_for_members(self) -> bool {
         !matches!(self, Resource::Named(_))
     }
-}
-
-/// The permission that an endpoint asks for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Guard {
-    /// Kind of data.
-    pub resource: Resource,
-    /// Kind of access.
-    pub action: Action,
 }
 
 /// Checks a request and records its user, or returns the refusal.
@@ -230,7 +193,7 @@ pub(crate) async fn passes_login(node: &Node, request: &Request) -> bool {
 }
 
 /// Name and password in the header `Authorization` with the scheme `Basic`.
-pub(crate) fn basic_login(header: &str) -> Option<(String, String)> {
+pub fn basic_login(header: &str) -> Option<(String, String)> {
     let decoded = String::from_utf8(STANDARD.decode(header.strip_prefix("Basic ")?.trim()).ok()?).ok()?;
     decoded.split_once(':').map(|(name, password)| (name.to_owned(), password.to_owned()))
 }
@@ -240,7 +203,7 @@ pub(crate) fn is_of_clients(route: &Route, params: &Params) -> bool {
     /// Parameters that select the functions of the console at the path of configurations.
     const OF_CONSOLE: [&str; 8] = ["show", "search", "beta", "export", "exportV2", "import", "clone", "delType"];
     match (route.method, route.path) {
-        _ if route.is_for_sdks => true,
+        _ if route.api == Api::V3Client => true,
         (_, "/v1/cs/configs") => OF_CONSOLE.iter().all(|name| params.get(name).is_none()),
         ("POST", "/v1/cs/configs/listener") | ("POST" | "DELETE", "/v1/ns/instance") => true,
         (_, "/v1/ns/instance/list" | "/v1/ns/instance/beat" | "/v1/ns/service/list" | "/v1/ns/operator/metrics") => {
@@ -257,11 +220,6 @@ impl Request {
             Some(client) => Requester::OpenClient(client.user.as_ref()),
             None => self.user.as_ref().into(),
         }
-    }
-
-    /// The configuration service for the user of this request.
-    pub(crate) fn configs<'a>(&'a self, node: &'a Node) -> Result<Permitted<'a>, ApiError> {
-        Ok(node.configs()?.for_requester(self.requester()))
     }
 
     /// Whether the caller sees the secrets in the health checks of a service.

@@ -8,7 +8,7 @@ use tandem_node::Node;
 use tandem_node::command_api::OWN_AGENT;
 
 use crate::firewall;
-use crate::routes::Router;
+use crate::route::Router;
 
 /// Whether a request in plain text is that of a member, or of a command of this program on the node's host.
 pub(crate) fn is_of_member(node: &Node, router: &Router, head: &Head, peer: IpAddr) -> bool {

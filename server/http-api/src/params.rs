@@ -6,13 +6,15 @@ use std::borrow::Cow;
 use smol_str::SmolStr;
 use tandem_java as java;
 use tandem_java::charset::Charset;
+use tandem_naming::model::validate;
+use tandem_naming_service::rules;
 
+use crate::api_error::ApiError;
 use crate::request::{Param, Params};
-use crate::response::ApiError;
 
 impl Params {
     /// The trimmed value. A missing or empty parameter is a 400, but blanks alone give an empty text.
-    pub fn required(&self, name: &str) -> Result<Cow<'_, str>, ApiError> {
+    pub(crate) fn required(&self, name: &str) -> Result<Cow<'_, str>, ApiError> {
         match self.get(name) {
             None | Some("") => Err(ApiError::illegal(format!("Param '{name}' is required."))),
             Some(value) => Ok(self.resolve(value)),
@@ -20,7 +22,7 @@ impl Params {
     }
 
     /// The trimmed value, or the default for a missing, empty or blank parameter.
-    pub fn optional<'a>(&'a self, name: &str, default: &'a str) -> Cow<'a, str> {
+    pub(crate) fn optional<'a>(&'a self, name: &str, default: &'a str) -> Cow<'a, str> {
         match self.get(name) {
             Some(value) if !java::is_blank(value) => self.resolve(value),
             _ => Cow::Borrowed(default),
@@ -51,6 +53,25 @@ impl Params {
         let joined = self.spring_required(name)?;
         let first = self.get(name).unwrap_or_default();
         Ok(if joined.split(',').all(|one| one == first) { first } else { joined })
+    }
+
+    /// The trimmed value in `/v2` and `/v3`. It is empty if the parameter is missing.
+    pub(crate) fn trimmed(&self, name: &str) -> &str {
+        self.get_joined(name).map(java::trim).unwrap_or_default()
+    }
+
+    /// Namespace, group and name of the service in `/v2` and `/v3`. A group in the name counts before `groupName`. The guard and the
+    /// handlers must read these names in the same way.
+    pub(crate) fn service_names(&self) -> [&str; 3] {
+        let name = self.trimmed("serviceName");
+        let (group, name) = validate::split_group(name).unwrap_or((self.trimmed("groupName"), name));
+        [rules::namespace(self.trimmed("namespaceId")), rules::group(group), java::trim(name)]
+    }
+
+    /// A number bound by Spring to an `Integer`.
+    pub(crate) fn spring_integer(&self, name: &str) -> Result<Option<i32>, ApiError> {
+        let number = self.spring_number(name, "java.lang.Integer")?;
+        Ok(number.map(|number| i32::try_from(number).unwrap_or(i32::MAX)))
     }
 
     /// Number and size of a page.
@@ -150,6 +171,11 @@ fn refused(from: &str, (to, exception): (&str, &str), inner: &str) -> ApiError {
         "Failed to convert value of type '{from}' to required type '{to}'; nested exception is {exception}: {inner}"
     );
     ApiError { status: 500, causes: vec![outer, inner.to_owned()] }
+}
+
+/// The official `NumberUtils.toInt`, which returns 0 for a text that is no number.
+pub(crate) fn int_or_zero(text: &str) -> i32 {
+    java::parse_int(text).unwrap_or(0)
 }
 
 /// The error for a missing primitive bound by Spring.

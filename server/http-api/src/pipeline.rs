@@ -3,42 +3,45 @@
 //! 1. `admit`: Tomcat's rules, the firewall, and the parameters
 //! 2. `traffic`: limited URLs, and requests that the status of the node does not allow ([`tandem_cluster::readiness`])
 //! 3. `find`: the route; cross-origin requests are answered before it (`cors`)
-//! 4. `retired` and `later::v1`: what depends on the version of Nacos that the node stands in for
+//! 4. `retired`: the endpoints that the emulated version of Nacos no longer serves
 //! 5. [`guard`]: the caller, and the permission when callers must log in; then `stray_parameters`
 //! 6. `forward`: writes to a service go to its owner
-//! 7. the controller, and the content type of its answer (`negotiate`)
+//! 7. the handler, and the content type and headers of its response
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use http::Method;
 use smol_str::SmolStr;
-use tandem_cluster::member::Outcome;
 use tandem_common::compat::Behaviour;
 use tandem_common::limits::Limits;
-use tandem_common::tasks;
 use tandem_common::telemetry::{audit, metrics};
 use tandem_http_server::connection::head::Head;
-use tandem_http_server::response::{JSON, Response, TEXT};
+use tandem_http_server::headers::Headers;
+use tandem_http_server::response::{JSON, Response};
 use tandem_http_server::streams::Upload;
 use tandem_http_server::tomcat;
 use tandem_java as java;
 use tandem_naming::model::validate;
 use tandem_node::Node;
 
-use crate::api::health;
+use crate::api_error::ApiError;
+use crate::call::Call;
 use crate::content_type::{self, Accept};
 use crate::form::{ContentType, Pairs};
 use crate::forward::{self, Filtered};
-use crate::request::Request;
-use crate::response::ApiError;
-use crate::routes::{Caller, Family, Found, Route, Router};
-use crate::{console, console_files, cors, error_page, firewall, guard, later, retired, stray_parameters};
+use crate::handlers::console;
+use crate::render::{Api, Dialect};
+use crate::request::{PEER_AGENT, Request};
+use crate::route::{Caller, Family, Found, Route, Router};
+use crate::{
+    console_files, cors, error_page, firewall, guard, large_reads, retired, routes, stray_parameters, traffic,
+    version_headers,
+};
 
 /// Answers one complete request.
 pub fn handle<'a>(
-    node: &'a Arc<Node>,
+    node: &'a Node,
     router: &'a Router,
     parts: Head,
     body: Bytes,
@@ -49,7 +52,7 @@ pub fn handle<'a>(
 
 /// Answers a request with its body, or with an upload that still arrives.
 pub(crate) fn handle_with<'a>(
-    node: &'a Arc<Node>,
+    node: &'a Node,
     router: &'a Router,
     parts: Head,
     body: (Bytes, Option<Upload>),
@@ -60,7 +63,7 @@ pub(crate) fn handle_with<'a>(
 }
 
 async fn stages(
-    node: &Arc<Node>,
+    node: &Node,
     router: &Router,
     parts: Head,
     (body, upload): (Bytes, Option<Upload>),
@@ -74,7 +77,7 @@ async fn stages(
     };
     request.upload = upload;
     let naming = Family::by_filters(&request.path) == Family::NamingV1;
-    if naming && let Some(refusal) = traffic(node, &request) {
+    if naming && let Some(refusal) = traffic::filter(node, &request) {
         return refusal;
     }
     let browsers = &node.settings.browsers;
@@ -94,7 +97,7 @@ async fn stages(
         return file;
     }
     console::enter(node, router, &mut request);
-    let is_later = later::v1::applies(node, &request.headers);
+    let is_later = speaks_later_v1(node, &request.headers);
     let ignores_slash = !naming || is_later && !node.compat().has(Behaviour::SpringBoot3);
     let found = find(router, &request, naming, ignores_slash);
     let found = found.or_else(|none| by_template(router, &mut request).ok_or(none));
@@ -126,14 +129,14 @@ async fn stages(
         return error_page::spring(404, "No message available", &request.raw_path, accept);
     }
     if matches!(route.family, Family::Naming | Family::Prometheus)
-        && let Some(refusal) = traffic(node, &request)
+        && let Some(refusal) = traffic::filter(node, &request)
     {
         return refusal;
     }
     if is_later && let Some((status, message)) = retired::refusal(node, &route, &request) {
         return error_page::spring(status, &message, &request.raw_path, accept);
     }
-    let route = if is_later { later::v1::route(node, route) } else { route };
+    let route = route.for_request(node, is_later);
     let stray_parameter = stray_parameters::objection(&route, &request);
     let sent_name = request.params.find("serviceName").filter(|_| route.forwarded).map(|name| name.value.clone());
     if route.family == Family::NamingV1 {
@@ -142,17 +145,19 @@ async fn stages(
     if let Err(denial) = guard::filter(node, &route, &mut request).await {
         // A node that waits for its members has not read the users, so it cannot check a login yet.
         let is_waiting = denial.status == 500 && !node.is_admitted();
-        return if is_waiting { refusal(node) } else { denial };
+        return if is_waiting { traffic::refusal(node) } else { denial };
     }
     if let Some(why) = stray_parameter {
         return sandboxed(error_page::of_error(&ApiError::illegal(why), accept));
     }
-    if is_later && let Err(error) = later::v1::admit(node, &route, &request) {
+    if route.api == Api::V1
+        && let Some(Err(error)) = route.parameter_check.map(|check| check(Call::new(node, &request, Api::V1)))
+    {
         return sandboxed(error_page::of_error(&error, accept));
     }
     let stopwatch = metrics::Stopwatch::start();
     if route.forwarded {
-        if let Some(refusal) = unless_started(node).await {
+        if let Some(refusal) = traffic::unless_started(node).await {
             return refusal;
         }
         let answer = match forward::relay(node, &route, &request, sent_name.as_deref()).await {
@@ -171,8 +176,7 @@ async fn stages(
     let mut response = serve(node, &route, &request, accept).await;
     cors::decorate(browsers, &request, &mut response);
     if is_later {
-        later::v1::amend(node, &route, &request, &mut response);
-        later::v1::add_headers(node, &route, router.is_of_console_port(), &mut response);
+        version_headers::add(node, &route, router.is_of_console_port(), &mut response);
     }
     metrics::request(route.method, route.path, response.status, stopwatch);
     response
@@ -185,33 +189,37 @@ fn with_type(request: &Request, response: Response) -> Response {
     Response { content_type: response.content_type.or(preset), ..response }
 }
 
-pub(crate) async fn call(node: &Arc<Node>, route: &Route, request: &Request) -> Result<Response, ApiError> {
-    match route.reads_all {
-        true => Box::pin(of_everything(node, request, (route.handler)(node, request))).await,
-        false => (route.handler)(node, request).await,
-    }
-}
-
-async fn serve(node: &Arc<Node>, route: &Route, request: &Request, accept: Accept<'_>) -> Response {
-    let called = call(node, route, request).await;
+/// Calls the handler, and turns its failure into a response.
+async fn serve(node: &Node, route: &Route, request: &Request, accept: Accept<'_>) -> Response {
+    let work = (route.handler)(node, request, route.api);
+    let outcome = if route.reads_all {
+        Box::pin(large_reads::one_at_a_time(&node.reads_of_all, request, work)).await
+    } else {
+        work.await
+    };
+    let has_succeeded = outcome.as_ref().is_ok_and(|response| response.status == 200);
+    let rendered = outcome.or_else(|failure| failure.render(Dialect { api: route.api, compat: node.compat() }));
     if route.caller == Caller::Operator && request.method != Method::GET && !request.path.contains("/auth") {
-        let _ = audit::changed("operator.command", format_args!("{} {}", route.method, route.path), outcome(&called));
+        let result = match &rendered {
+            Ok(_) if has_succeeded => Ok(()),
+            Ok(response) => Err(String::from_utf8_lossy(&response.body).into_owned()),
+            Err(error) => Err(error.causes.join("; ")),
+        };
+        let _ = audit::changed("operator.command", format_args!("{} {}", route.method, route.path), result);
     }
-    match called {
-        Ok(response) => sandboxed(negotiate(response, accept)),
+    match rendered {
+        Ok(response) => sandboxed(error_page::negotiate(response, accept)),
         Err(error) if error.status == 403 => guard::refusal(403, &error.causes.concat(), route, request),
         Err(error) => sandboxed(error_page::of_error(&error, accept)),
     }
 }
 
-/// Whether a command succeeded. Some endpoints respond with 200, and have their failure in the body.
-fn outcome(called: &Result<Response, ApiError>) -> Result<(), String> {
-    let response = called.as_ref().map_err(|error| error.causes.join("; "))?;
-    let is_plain_success = response.status == 200 && !response.body.starts_with(b"{");
-    match Outcome::of_answer(response.status, &response.body) == Outcome::Accepted || is_plain_success {
-        true => Ok(()),
-        false => Err(String::from_utf8_lossy(&response.body).into_owned()),
-    }
+/// Whether a request gets `/v1` as Nacos 2.x and 3.x serve it. Members speak the `/v1` of 1.4 with each other, unless the cluster has
+/// official members of 2.x.
+fn speaks_later_v1(node: &Node, headers: &Headers) -> bool {
+    let is_of_member = || headers.text("user-agent").is_some_and(|agent| agent.contains(PEER_AGENT));
+    node.compat().has(Behaviour::LaterV1)
+        && (node.settings.standalone || node.members.owns_by_address() || !is_of_member())
 }
 
 /// Keeps a browser from running a response as a page of this node. Users choose the type of a configuration, and a
@@ -228,19 +236,9 @@ fn sandboxed(mut response: Response) -> Response {
     response
 }
 
-/// Writes an answer that contains all data of the node. Clients get such answers one at a time: a few of them at once
-/// would delay all beats.
-pub(crate) async fn of_everything<T>(node: &Node, request: &Request, work: impl Future<Output = T>) -> T {
-    let _turn = match request.is_member {
-        true => None,
-        false => node.reads_of_all.acquire().await.ok(),
-    };
-    tasks::apart(work).await
-}
-
 /// Checks the path against the context path and the firewall, and reads the parameters.
 fn admit(
-    node: &Arc<Node>,
+    node: &Node,
     router: &Router,
     parts: Head,
     body: Bytes,
@@ -257,11 +255,11 @@ fn admit(
         return Err(refusal);
     }
     let (limits, family) = (&node.settings.limits, Family::by_filters(&path));
-    let form_max = if is_publication(&path) { limits.publication_bytes } else { limits.post_form_bytes };
+    let form_max = if routes::takes_contents(&path) { limits.publication_bytes } else { limits.post_form_bytes };
     let pairs = pairs(&parts, &body, (limits, form_max), accept)?;
     // The content of a configuration may fill its form.
     let longest_max =
-        if family == Family::ConfigV1 || is_publication(&path) { form_max } else { limits.parameter_bytes };
+        if family == Family::ConfigV1 || routes::takes_contents(&path) { form_max } else { limits.parameter_bytes };
     if pairs.longest() > longest_max {
         return Err(tomcat::error_page(413));
     }
@@ -272,7 +270,7 @@ fn admit(
     if let Some(refusal) = firewall::spring(&parts.method, &parts.path, accept) {
         return Err(refusal);
     }
-    let (mut method, is_later) = (parts.method.clone(), later::v1::applies(node, &parts.headers));
+    let (mut method, is_later) = (parts.method.clone(), speaks_later_v1(node, &parts.headers));
     if method == Method::POST
         && !is_later
         && let Some(wanted) = pairs.first("_method")
@@ -370,56 +368,8 @@ fn redirect(node: &Node, router: &Router, parts: &Head) -> Response {
     response
 }
 
-/// Whether configurations are published or imported, or prompts and archives are sent, at this path.
-pub(crate) fn is_publication(path: &str) -> bool {
-    matches!(path, "/v1/cs/configs" | "/v1/cs/configs/" | "/v2/cs/config" | "/v3/admin/cs/config" | later::IMPORT)
-        || matches!(path, "/v3/console/cs/config" | later::CONSOLE_IMPORT)
-        || path == later::GRAY
-        || tandem_console::takes_contents(path)
-        || later::LIBRARY_CONTENTS.contains(&path)
-}
-
-/// The routes from which a starting member loads the instances of HTTP clients and of gRPC clients.
-const INSTANCE_SNAPSHOTS: [&str; 2] = ["/v1/ns/distro/datums", "/v1/ns/distro/tandem/clients"];
-
-/// The official `TrafficReviseFilter`: refuses limited URLs, and requests that the present status does not admit.
-fn traffic(node: &Node, request: &Request) -> Option<Response> {
-    let switches = node.switches.get();
-    if !switches.limited_url_map.is_empty() {
-        // A missing query counts as the text "null" here.
-        let url = format!("{}?{}", request.raw_path, request.raw_query.as_deref().unwrap_or("null"));
-        if let Some((_, status)) = switches.limited_url_map.iter().find(|(prefix, _)| url.starts_with(prefix.as_str()))
-        {
-            return Some(error_page::empty(u16::try_from(*status).unwrap_or(500)));
-        }
-    }
-    let (status, is_of_member) = (node.status.current(), || request.agent().starts_with("Nacos-Server"));
-    // Clients of 1.x ask no probe. After a refusal they try another member.
-    if node.is_isolated() && !is_of_member() && !request.path.contains("/operator/") {
-        let mut refusal = error_page::empty(503);
-        refusal.body = "this node does not receive the instances of the other members: use another node".into();
-        return Some(refusal);
-    }
-    // A node that is not admitted yet accepts no data from members. It still hands out the instances that it has carried
-    // through `tandem-server finish`, because the other members would otherwise serve empty lists.
-    let loads_instances = || is_of_member() && INSTANCE_SNAPSHOTS.contains(&request.path.as_str());
-    let may_take_part = node.is_admitted() || loads_instances();
-    if may_take_part && status.admits(request.method == Method::GET, is_of_member) {
-        return None;
-    }
-    Some(refusal(node))
-}
-
-/// Waits a moment until this node has the lists of its peers, and returns the refusal when it still loads them.
-pub(crate) async fn unless_started(node: &Node) -> Option<Response> {
-    if node.naming.wait_started().await { None } else { Some(refusal(node)) }
-}
-
-fn refusal(node: &Node) -> Response {
-    let mut refusal = error_page::empty(503);
-    refusal.body = format!("server is {} now, please try again later!", node.status.current().as_str()).into();
-    refusal
-}
+/// The path that an official filter derives from `health/checkers`. It passes the filter, but no controller has it.
+const UNREACHABLE: &str = "/v1/ns/healthcheckers";
 
 enum NoRoute {
     Naming,
@@ -456,7 +406,7 @@ fn find(router: &Router, request: &Request, naming: bool, ignores_slash: bool) -
     };
     match found {
         Found::Endpoint(route) => Ok(route),
-        Found::Nothing if method == "GET" && request.path == health::UNREACHABLE => Err(NoRoute::Nothing),
+        Found::Nothing if method == "GET" && request.path == UNREACHABLE => Err(NoRoute::Nothing),
         Found::Nothing | Found::OtherMethod if naming => Err(NoRoute::Naming),
         Found::OtherMethod => Err(NoRoute::OtherMethod),
         Found::Nothing if matches!(request.path.as_str(), "/error" | "/error/") => Err(NoRoute::Error),
@@ -487,22 +437,4 @@ fn group_service_name(request: &mut Request) {
         [group, "@@", name].concat().into()
     };
     request.params.set("serviceName", grouped);
-}
-
-/// Sets the content type. Strings have any type that the client accepts. JSON objects are refused if the client does
-/// not accept JSON.
-pub(crate) fn negotiate(mut response: Response, accept: Accept<'_>) -> Response {
-    match response.content_type.as_deref() {
-        _ if response.is_fixed => {}
-        Some(TEXT) => match accept.of_text() {
-            Some(content_type) => response.content_type = Some(content_type),
-            None => return error_page::empty(406),
-        },
-        Some(JSON) if response.chunked => match accept.of_json() {
-            Some(content_type) => response.content_type = Some(content_type),
-            None => return error_page::not_acceptable(accept),
-        },
-        _ => {}
-    }
-    response
 }

@@ -10,49 +10,52 @@ use tandem_auth::User;
 use tandem_common::client_address::client_address;
 use tandem_http_server::headers::Headers;
 use tandem_http_server::streams::Upload;
-use tandem_java::charset::Charset;
+use tandem_java::{self as java, charset::Charset};
+
+/// `User-Agent` of official nodes. A request with it is never forwarded again.
+pub(crate) const PEER_AGENT: &str = "Nacos-Server";
 
 /// A complete request.
 #[derive(Debug, Clone)]
-pub struct Request {
+pub(crate) struct Request {
     /// Method. The parameter `_method` of a POST can replace it.
-    pub method: Method,
+    pub(crate) method: Method,
     /// Path as sent, undecoded, without the query. Error bodies contain it.
-    pub raw_path: String,
+    pub(crate) raw_path: String,
     /// Decoded path without the context path. Routes are compared with it.
-    pub path: String,
+    pub(crate) path: String,
     /// Query as sent, if any.
-    pub raw_query: Option<String>,
+    pub(crate) raw_query: Option<String>,
     /// Headers.
-    pub headers: Headers,
+    pub(crate) headers: Headers,
     /// Query and form parameters, merged by Nacos' rules: one value per name, in order of first appearance.
-    pub params: Params,
+    pub(crate) params: Params,
     /// Body as sent. The parameters of a form are in `params` as well.
-    pub body: Bytes,
+    pub(crate) body: Bytes,
     /// A body that still arrives, instead of `body`.
-    pub upload: Option<Upload>,
+    pub(crate) upload: Option<Upload>,
     /// Address of the client's connection.
-    pub peer: SocketAddr,
+    pub(crate) peer: SocketAddr,
     /// Whether the port has TLS.
-    pub is_https: bool,
+    pub(crate) is_https: bool,
     /// Whether the caller may speak as a member or an operator. Only set on routes for them.
-    pub is_member: bool,
+    pub(crate) is_member: bool,
     /// The user who is logged in; only known on guarded routes, and when callers must log in.
-    pub user: Option<User>,
+    pub(crate) user: Option<User>,
     /// Set for a request to the client API of a node at which only operators must log in.
-    pub open_client: Option<OpenClient>,
+    pub(crate) open_client: Option<OpenClient>,
 }
 
 /// A client that needs no login.
 #[derive(Debug, Clone)]
-pub struct OpenClient {
+pub(crate) struct OpenClient {
     /// The user who has logged in anyway. It is only looked up for prompts, skills and agent specifications.
-    pub user: Option<User>,
+    pub(crate) user: Option<User>,
 }
 
 impl Request {
     /// A header as text. Empty if it is missing or not text.
-    pub fn header(&self, name: &str) -> &str {
+    pub(crate) fn header(&self, name: &str) -> &str {
         self.headers.text(name).unwrap_or_default()
     }
 
@@ -64,8 +67,14 @@ impl Request {
         client_address(self.peer.ip(), if forwarded.is_empty() { self.header("x-real-ip").trim() } else { forwarded })
     }
 
+    /// The MD5 that the present content of a configuration must have. Nacos 2.x has added it as a header.
+    pub(crate) fn present_md5(&self) -> Option<String> {
+        let given = [self.header("casmd5"), self.params.get("casMd5").unwrap_or_default()];
+        given.into_iter().map(java::trim).find(|md5| !md5.is_empty()).map(str::to_owned)
+    }
+
     /// Who asks: `User-Agent`, and `Client-Version` when that is empty (compat/spec/naming-api.md §7).
-    pub fn agent(&self) -> Cow<'_, str> {
+    pub(crate) fn agent(&self) -> Cow<'_, str> {
         let text = |name: &str| Some(Charset::Latin1.decode(self.headers.get(name)?));
         text("user-agent").filter(|agent| !agent.is_empty()).or_else(|| text("client-version")).unwrap_or_default()
     }
@@ -117,7 +126,7 @@ impl Params {
     }
 
     /// The raw, untrimmed value. An empty value counts as present.
-    pub fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.find(name).map(|param| param.value.as_str())
     }
 
@@ -127,7 +136,7 @@ impl Params {
     }
 
     /// Sets a value. The pipeline rewrites the service name with it.
-    pub fn set(&mut self, name: impl Into<SmolStr>, value: impl Into<SmolStr>) {
+    pub(crate) fn set(&mut self, name: impl Into<SmolStr>, value: impl Into<SmolStr>) {
         let param = Param::new(name, value);
         match self.0.iter_mut().find(|known| known.name == param.name) {
             Some(known) => *known = param,
@@ -136,7 +145,7 @@ impl Params {
     }
 
     /// All parameters, in order.
-    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|param| (param.name.as_str(), param.value.as_str()))
     }
 }

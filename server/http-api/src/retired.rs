@@ -10,7 +10,7 @@ use tandem_node::command_api::OWN_AGENT;
 
 use crate::guard;
 use crate::request::Request;
-use crate::routes::{Caller, Family, Route};
+use crate::route::{Caller, Family, Route};
 
 /// The beginnings of the paths of [`Behaviour::NoPathsOfFirstMembers`].
 const OF_FIRST_MEMBERS: [&str; 6] = [

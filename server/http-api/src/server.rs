@@ -27,8 +27,8 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
 use crate::form::ContentType;
-use crate::routes::Router;
-use crate::{error_page, firewall, https, pipeline};
+use crate::route::Router;
+use crate::{error_page, firewall, https, pipeline, routes};
 
 /// How long open requests may take to finish when the node stops.
 const DRAIN_MAX: Duration = Duration::from_secs(10);
@@ -67,8 +67,8 @@ pub fn serve(
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> BoxFuture<'static, std::io::Result<()>> {
     Box::pin(async move {
-        crate::console::start(&node);
-        let router = Router::of_main_port(&node);
+        crate::handlers::console::start(&node);
+        let router = routes::of_main_port(&node);
         serve_routes(listener, Server::new(node, router, https), Box::pin(shutdown)).await
     })
 }
@@ -80,7 +80,7 @@ pub fn serve_console(
     node: Arc<Node>,
     shutdown: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, std::io::Result<()>> {
-    serve_routes(listener, Server::new(node, Router::of_console_port(context_path), https), shutdown)
+    serve_routes(listener, Server::new(node, routes::of_console_port(context_path), https), shutdown)
 }
 
 fn serve_routes(
@@ -186,7 +186,7 @@ async fn serve_requests(
                 if head.expects_continue() {
                     connection.go_on().await?;
                 }
-                is_publication = below.is_some_and(pipeline::is_publication);
+                is_publication = below.is_some_and(routes::takes_contents);
                 if is_publication && is_large_import(&head, &transfer, limits) {
                     return Box::pin(import(connection, server, head, transfer, peer)).await;
                 }
@@ -235,7 +235,7 @@ async fn serve_requests(
 /// Whether a request at the path of configurations brings an archive that may not fit into memory.
 fn is_large_import(head: &Head, transfer: &Transfer, limits: &Limits) -> bool {
     let is_asked = head.query.as_deref().is_some_and(|query| query.split('&').any(|pair| pair == "import=true"));
-    (is_asked || [crate::later::IMPORT, crate::later::CONSOLE_IMPORT].iter().any(|path| head.path.ends_with(path)))
+    (is_asked || routes::takes_archive(&head.path))
         && ContentType(head.headers.text("content-type").unwrap_or_default()).media() == "multipart/form-data"
         && transfer.left().is_none_or(|bytes| bytes > limits.client_body_bytes as u64)
 }

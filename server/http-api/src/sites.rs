@@ -6,9 +6,8 @@ use tandem_auth::resource::Action;
 use tandem_node::Node;
 use tandem_settings::browsers::{HOSTS, ORIGINS};
 
-use crate::forward::PEER_AGENT;
-use crate::request::Request;
-use crate::routes::{Caller, Family, Route};
+use crate::request::{PEER_AGENT, Request};
+use crate::route::{Caller, Family, Route};
 
 /// Why a request gets nothing without a login, with the line that would admit it.
 pub(crate) fn objection(node: &Node, route: &Route, request: &Request) -> Option<String> {

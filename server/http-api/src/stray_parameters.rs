@@ -8,10 +8,8 @@ use tandem_config::validate::NO_CONDITIONAL_DELETION;
 use tandem_java as java;
 use tandem_naming_service::rules;
 
-use crate::api::config::present_md5;
-use crate::guard::{Guard, Resource};
 use crate::request::{Params, Request};
-use crate::routes::{Caller, Family, Route};
+use crate::route::{Caller, Family, Guard, Resource, Route};
 
 /// The names that the APIs of Nacos have for a namespace.
 const NAMESPACE_PARAMETERS: [&str; 3] = ["namespaceId", "tenant", "namespace"];
@@ -74,7 +72,7 @@ fn stray_group(params: &Params) -> Option<String> {
 /// A condition or a release that a deletion of configurations would ignore, and so delete more than the caller meant.
 fn stray_condition(route: &Route, request: &Request) -> Option<String> {
     let params = &request.params;
-    if present_md5(request).is_some() {
+    if request.present_md5().is_some() {
         return Some(NO_CONDITIONAL_DELETION.to_owned());
     }
     if given(params, "grayName").is_some() && !route.path.ends_with("/gray") {

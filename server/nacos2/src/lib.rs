@@ -11,7 +11,7 @@
 //! - [`survey`]: recognises such a cluster, and says why a node cannot join it; `questions`: its requests
 //! - [`comparison`]: the differences between a node and its members, in any kind of cluster
 //! - [`watch`]: the time zone of the members
-//! - `protocol`: all but the Raft groups; `port`: takes the calls of members; `link`: makes them; [`payload`]: their envelope, which clients use too; [`http2`]: the guards of both ports
+//! - `protocol`: all but the Raft groups; `port`: takes the calls of members; `link`: makes them
 //! - `reports`: the state of members; `notices`: changed configurations; [`balance`]: their gRPC clients
 //! - `distro`: ephemeral instances; `groups`: persistent data; `instances`: the names and fields that both have
 //! - [`finish`]: turns the cluster into an ordinary one

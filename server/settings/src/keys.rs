@@ -408,7 +408,7 @@ pub(crate) const KEYS: &[(&str, Use)] = &[
              console]",
         ),
     ),
-    ("tandem.console.enabled", Honoured("false serves a read-only status page instead of a console [true]")),
+    ("tandem.console.enabled", Honoured("false disables the console [true]")),
     ("nacos.console.port", Honoured("port of the console and its API, from tandem.compat=3.0 on [8080]")),
     ("nacos.console.contextPath", Honoured("context path on the console port [none]")),
     (

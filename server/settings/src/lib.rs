@@ -363,7 +363,7 @@ impl Settings {
         Sources::read(flags, environment)?.settings()
     }
 
-    /// A standalone node on loopback for tests and tools. It responds as Nacos 1.4, trusts its host, and has no audit log.
+    /// A standalone node on loopback for tests and tools. It trusts its host and has no audit log.
     pub fn loopback(home: impl Into<PathBuf>, port: u16) -> Self {
         Settings {
             home: home.into(),
@@ -377,7 +377,7 @@ impl Settings {
             context_path: "/nacos".to_owned(),
             standalone: true,
             function_mode: None,
-            compat: Compat::OF_1_4,
+            compat: Compat::DEFAULT,
             members: MemberSettings { trusts_loopback: Some(true), ..MemberSettings::default() },
             naming: NamingSettings::default(),
             distro: DistroSettings::default(),

@@ -41,8 +41,8 @@ the node reports the file and the line, and does not start. Save the file as UTF
 - A running node applies changes to `nacos.core.auth.*` in its files within 3 s, except for the LDAP keys. It logs all other changed
   keys, which take effect at the next start. Only an explicit `false` disables authentication.
 
-This page is generated from the tables in `server/common/src/settings`. To change it, edit the tables and run
-`TANDEM_ACCEPT_CONFIGURATION=1 cargo test --workspace --lib settings::reference`.
+This page is generated from the tables in `server/settings/src`. To change it, edit the tables and run
+`TANDEM_ACCEPT_CONFIGURATION=1 cargo test -p tandem-settings reference`.
 ";
 
 #[test]

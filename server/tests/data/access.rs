@@ -16,7 +16,7 @@ use super::node::{FORM, KEY, Node, standalone, text, tool};
 /// From the official manual.
 pub(super) const PUBLIC_KEY: &str = "VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg=";
 const USERS: &str = "GET /v1/auth/users";
-const PAGE: [(&str, &str); 2] = [("pageNo", "1"), ("pageSize", "9")];
+const PAGE: [(&str, &str); 3] = [("search", "accurate"), ("pageNo", "1"), ("pageSize", "9")];
 
 /// With a token as an official node signs it.
 fn signed<'a>(node: &'a Node, key: &str, user: &str, age_ms: i64) -> Api<'a> {

@@ -160,7 +160,7 @@ fn nodes_with_another_database_do_not_join() {
 #[test]
 fn new_nodes_that_start_first_adopt_the_version_of_the_member_with_data() {
     let flags = ["-Dnacos.deployment.type=server", PASSWORD, &closed_flags()[1]];
-    let mut nodes: [Node; 3] = std::array::from_fn(|_| Node { chooses_version: true, ..Node::with(&flags) });
+    let mut nodes: [Node; 3] = std::array::from_fn(|_| Node::with(&flags));
     nodes[0].flags.push("-Dtandem.compat=3.1".to_owned());
     nodes[0].start().until_ready();
     nodes[0].publish("app", "kept");

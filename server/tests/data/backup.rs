@@ -8,7 +8,7 @@ use tandem_test_support::mariadb::MariaDb;
 
 use super::kinds::Kind;
 use super::moving::on_mysql;
-use super::node::{Node, files, standalone, start_cluster, text, tool};
+use super::node::{AS_1_4, Node, files, standalone, standalone_as_1_4, start_cluster, text, tool};
 
 at_both_kinds!(a_backup_under_writes_seeds_a_cluster_elsewhere);
 
@@ -50,7 +50,7 @@ fn a_backup_under_writes_seeds_a_cluster_elsewhere(kind: &Kind) {
 #[test]
 fn data_goes_to_mysql_and_back() {
     let Some(server) = MariaDb::start() else { return };
-    let (mut embedded, folder) = (standalone(), tempfile::tempdir().unwrap());
+    let (mut embedded, folder) = (standalone_as_1_4(&[]), tempfile::tempdir().unwrap());
     let [first, running, stopped] = ["first", "running", "stopped"].map(|name| folder.path().join(name));
     embedded.fill(0);
     let right = embedded.answers(0..1);
@@ -59,7 +59,9 @@ fn data_goes_to_mysql_and_back() {
     embedded.run(&["backup", text(&first)]);
     assert!(files(&embedded.data()) == before, "a backup changes nothing");
 
+    // Later versions show the time of a beta release, and MySQL stores no milliseconds.
     let mut mysql = Node { flags: on_mysql(&server, "nacos"), ..Node::new() };
+    mysql.flags.push(AS_1_4.to_owned());
     mysql.run(&["restore", text(&first)]);
     mysql.start().until_ready();
     mysql.answers(0..1).iter().zip(&right).for_each(|(answer, right)| assert_eq!(answer, right));
@@ -72,7 +74,7 @@ fn data_goes_to_mysql_and_back() {
     assert!(code == 2 && said.contains("--force") && !other.folder().exists(), "{said}");
     other.run(&["restore", text(&running), "--force"]);
     for file in [running, stopped] {
-        let mut back = Node::new();
+        let mut back = Node::with(&[AS_1_4]);
         back.run(&["restore", text(&file)]);
         back.start().until_ready();
         assert_eq!(back.answers(0..1), right);

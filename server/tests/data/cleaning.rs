@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::clients::{Api, PASSWORD, Sdk, anybody, closed_node};
 use super::kinds::Kind;
-use super::node::{Node, standalone_with};
+use super::node::{AS_1_4, Node, standalone_with};
 use super::relay::{Relay, behind_relays};
 
 at_both_kinds!(
@@ -72,7 +72,12 @@ fn a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing(
 }
 
 fn the_services_of_a_member_that_nobody_can_call_move_to_the_others(kind: &Kind) {
-    let (nodes, relays) = behind_relays::<3>(kind.nodes(&HASTY));
+    let mut nodes = kind.nodes(&HASTY);
+    if matches!(kind, Kind::Own) {
+        // Later versions have no endpoint that names the owner of a service.
+        nodes.iter_mut().for_each(|node: &mut Node| node.flags.push(AS_1_4.to_owned()));
+    }
+    let (nodes, relays) = behind_relays::<3>(nodes);
     let owns_services = |node: &Node| {
         let owner = |number| node.get(&format!("/v1/ns/operator/distro/server?serviceName=DEFAULT_GROUP@@s{number}")).1;
         (0..3).any(|number| owner(number).contains(&format!(":{}", node.port)))

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::node::{KEY, Node, standalone, start_cluster};
+use super::node::{AS_1_4, KEY, Node, standalone_as_1_4, start_cluster};
 
 const INSTANCE: &str = "/v1/ns/instance";
 
@@ -72,7 +72,7 @@ fn an_instance_follows_its_address_through_every_member() {
 fn members_that_disagree_say_so_until_they_agree() {
     let mut nodes = [as_version("2.3"), as_version("2.3.0"), as_version("2.3")];
     start_cluster(&mut nodes);
-    restart_as(&mut nodes[2], &[]);
+    restart_as(&mut nodes[2], &[AS_1_4]);
     nodes.iter().for_each(|node| node.until("it has the alarm", |node| node.has_alarm("other_version")));
     let said =
         format!("the member 127.0.0.1:{} emulates the API of Nacos 1.4.1, but this node emulates 2.3.2", nodes[2].port);
@@ -90,7 +90,7 @@ fn members_that_disagree_say_so_until_they_agree() {
 
 #[test]
 fn changing_the_version_loses_nothing() {
-    let mut node = standalone();
+    let mut node = standalone_as_1_4(&[]);
     let (address, name) = ("serviceName=db&ip=127.0.0.1&port=1", "%E5%BA%93");
     node.write(&format!("POST {INSTANCE}"), &format!("{address}&ephemeral=false&metadata=a=1"));
     node.publish(name, "kept");
@@ -101,7 +101,7 @@ fn changing_the_version_loses_nothing() {
     // Nacos 2.3 refuses this name. What has it can still be read.
     assert_eq!((node.try_publish(name, "new").0, node.read(name)), (400, (200, "kept".to_owned())));
 
-    restart_as(&mut node, &[]);
+    restart_as(&mut node, &[AS_1_4]);
     assert_eq!(json(&node, "/v1/console/server/state")["version"], "1.4.1");
     let host = &json(&node, &format!("{INSTANCE}/list?serviceName=db"))["hosts"][0];
     assert_eq!((&host["weight"], &host["metadata"]), (&3.0.into(), &serde_json::json!({"a": "1", "b": "2"})));
@@ -143,8 +143,8 @@ fn a_node_in_the_place_of_nacos_3_is_no_more_open() {
 fn migrate_fills_a_node_without_the_old_api_and_names_the_version() {
     let (mut source, mut target) = (as_version("2.3"), as_version("3.1"));
     target.flags.extend(["admin", "console"].map(|api| format!("-Dnacos.core.auth.{api}.enabled=false")));
-    let mut unstated = Node::new();
-    [&mut source, &mut target, &mut unstated].into_iter().for_each(|node| node.start().until_ready());
+    let mut older = as_version("1.4");
+    [&mut source, &mut target, &mut older].into_iter().for_each(|node| node.start().until_ready());
     source.publish("app", "moved");
     source.write("POST /v1/ns/service", "serviceName=db&protectThreshold=0.5");
     source.write(&format!("POST {INSTANCE}"), "serviceName=db&ip=127.0.0.1&port=1&ephemeral=false");
@@ -152,11 +152,11 @@ fn migrate_fills_a_node_without_the_old_api_and_names_the_version() {
         let [from, to] = [source.port, to.port].map(|port| format!("http://127.0.0.1:{port}"));
         source.run(&["migrate", "--from", &from, "--to", &to])
     };
-    for to in [&target, &unstated] {
+    for to in [&target, &older] {
         let said = migrate(to);
         assert!(said.contains("0 different") && said.contains("set tandem.compat=2.3"), "{said}");
         assert_eq!((to.read("app").1, listed(to, "db").len()), ("moved".to_owned(), 1));
     }
-    restart_as(&mut unstated, &["-Dtandem.compat=2.3"]);
-    assert!(!migrate(&unstated).contains("tandem.compat"));
+    restart_as(&mut older, &["-Dtandem.compat=2.3"]);
+    assert!(!migrate(&older).contains("tandem.compat"));
 }

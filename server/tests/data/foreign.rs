@@ -125,7 +125,7 @@ fn a_source_that_shows_no_details_fails_the_migration() {
             scope.spawn(move || {
                 let result = tool(&["migrate", "--from", &from, "--to", to], &[]);
                 assert_discreet(&result);
-                assert!(result.0 == 1 && result.1.contains(r#"configuration "/G/app""#), "{result:?}");
+                assert!(result.0 == 1 && result.1.contains(r#"configuration "public/G/app""#), "{result:?}");
             });
         }
     });
@@ -141,4 +141,21 @@ fn a_command_ends_quietly_when_nobody_reads_its_output() {
     command.args(["migrate", "--dry-run", "--from", &from, "--to", &to]).stdout(writer).stderr(Stdio::piped());
     let output = command.output().unwrap();
     assert_eq!((output.status.code(), &*String::from_utf8_lossy(&output.stderr)), (Some(141), ""));
+}
+
+/// The responses are those of r-nacos 0.8.8, which has no state and returns the bare content for `show=all`.
+#[test]
+fn migrate_says_what_to_do_with_r_nacos() {
+    let target = standalone();
+    for content in [format!("password: {SECRET}"), json!({"password": SECRET}).to_string()] {
+        let source = serve(move |request| match request {
+            _ if request.contains("/server/state") || request.contains("/v3/") => (404, String::new()),
+            _ if request.contains("/cs/configs") && !request.contains("search=") => (200, content.clone()),
+            _ => (200, respond_as_nacos(request).to_string()),
+        });
+        let outcome = tool(&["migrate", "--from", &source, "--to", &format!("http://127.0.0.1:{}", target.port)], &[]);
+        assert_discreet(&outcome);
+        let (code, said) = outcome;
+        assert!(code == 1 && said.contains("\"public/G/app\"") && said.contains("If this server is r-nacos"), "{said}");
+    }
 }

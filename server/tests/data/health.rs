@@ -7,7 +7,7 @@ use tandem_test_support::process::ports;
 use super::clients::{Api, Sdk};
 use super::kinds::Kind;
 use super::moving::on_mysql;
-use super::node::{Node, cluster_with, files, list_members, standalone_with, start_cluster};
+use super::node::{AS_1_4, Node, cluster_with, files, list_members, standalone_with, start_cluster};
 use super::relay::Relay;
 
 at_both_kinds!(
@@ -86,7 +86,8 @@ fn a_member_that_is_cut_off_sheds_its_clients_and_returns(kind: &Kind) {
 #[test]
 fn with_a_database_server_configurations_need_neither_raft_nor_disk() {
     let Some(server) = MariaDb::start() else { return };
-    let flags = on_mysql(&server, "nacos");
+    // Large metadata fills the disk, and later versions refuse it.
+    let flags = [on_mysql(&server, "nacos"), vec![AS_1_4.to_owned()]].concat();
     let ([first, second, last], [raft, _others @ ..]) = relayed_cluster(&Kind::Own, &flags);
     let works_during = |alarm: &str, probe: u16| {
         last.until(alarm, |node| node.has_alarm(alarm) && node.get(PROBE).0 == probe);

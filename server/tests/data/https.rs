@@ -33,10 +33,9 @@ fn ask(node: &Node, line: &str, form: &str, identity: Option<&str>) -> Option<St
 
 fn node_with(keys: &[(&str, &str)]) -> Node {
     let value = |value: &str| if value.contains(".p") { key_file(value) } else { value.to_owned() };
-    Node {
-        flags: keys.iter().map(|(key, text)| format!("-Dserver.ssl.{key}={}", value(text))).collect(),
-        ..Node::new()
-    }
+    let mut node = Node::with(&[PLAIN_GRPC]);
+    node.flags.extend(keys.iter().map(|(key, text)| format!("-Dserver.ssl.{key}={}", value(text))));
+    node
 }
 
 fn until_healthy(node: &Node) {
@@ -45,6 +44,7 @@ fn until_healthy(node: &Node) {
     });
 }
 
+const PLAIN_GRPC: &str = "-Dnacos.remote.server.rpc.tls.enableTls=false";
 const STORE: [(&str, &str); 2] = [("key-store", "node.p12"), ("key-store-password", "changeit")];
 
 #[test]
@@ -103,8 +103,8 @@ fn an_unusable_key_store_prevents_the_start() {
     {
         assert!(node_with(&[&STORE[..], &[more]].concat()).refusal().unwrap().contains(said));
     }
-    let mut node = Node::new();
+    let mut node = Node::with(&[PLAIN_GRPC]);
     node.save("a.jks", [0xfe, 0xed, 0xfe, 0xed]);
-    node.flags = vec![format!("-Dserver.ssl.key-store={}/a.jks", text(node.home.path()))];
+    node.flags.push(format!("-Dserver.ssl.key-store={}/a.jks", text(node.home.path())));
     assert!(node.refusal().unwrap().contains("keytool -importkeystore"));
 }

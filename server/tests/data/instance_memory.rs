@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::clients::{Api, Sdk, encoded};
-use super::node::{Node, standalone_with, start_cluster};
+use super::node::{AS_1_4, Node, standalone_as_1_4, start_cluster};
 
 const LIMIT: &str = "-Dtandem.max-instance-memory=1MB";
 const SETTING: &str = "tandem.max-instance-memory";
@@ -36,7 +36,7 @@ fn count(node: &Node, service: &str) -> usize {
 
 #[test]
 fn every_way_to_register_stops_at_the_limit_and_removals_make_room() {
-    let node = standalone_with([LIMIT, "-Dtandem.grpc=true"].map(str::to_owned).into());
+    let node = standalone_as_1_4(&[LIMIT.to_owned()]);
     node.write("POST /v1/ns/instance", "serviceName=small&ip=127.0.0.9&port=1");
     let post = |port: &usize| node.send("POST /v1/ns/instance", &form("web", *port, &large())).0 == 200;
     assert_eq!((1..20).take_while(post).count(), 10);
@@ -86,7 +86,7 @@ fn every_way_to_register_stops_at_the_limit_and_removals_make_room() {
 
 #[test]
 fn the_metadata_of_an_operator_counts_too() {
-    let node = standalone_with(vec![LIMIT.to_owned()]);
+    let node = standalone_as_1_4(&[LIMIT.to_owned()]);
     node.write("POST /v2/ns/instance", &form("web", 1, &large()));
     let put = |port: &usize| node.send("PUT /v2/ns/instance", &form("web", *port, &large())).0 == 200;
     assert_eq!((1..20).take_while(put).count(), 9);
@@ -95,7 +95,7 @@ fn the_metadata_of_an_operator_counts_too() {
 
 #[test]
 fn replication_and_stored_data_pass_the_limit() {
-    let mut nodes = [Node::with(&["-Dtandem.grpc=true"]), Node::with(&[LIMIT]), Node::with(&[LIMIT])];
+    let mut nodes = [Node::with(&[AS_1_4]), Node::with(&[AS_1_4, LIMIT]), Node::with(&[AS_1_4, LIMIT])];
     start_cluster(&mut nodes);
     nodes[0].write("PUT /v1/ns/operator/switches", "entry=check&value=false");
     let sdk = connect(&nodes[0]);

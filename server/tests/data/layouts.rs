@@ -4,7 +4,7 @@ use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::postgres::Postgres;
 
 use super::moving::on_mysql;
-use super::node::{FORM, KEY, Node, standalone, standalone_with, text};
+use super::node::{AS_1_4, FORM, KEY, Node, standalone, standalone_as_1_4, standalone_with, text};
 
 /// Changes the tables that a node creates into those of a version.
 pub(super) fn database_of(version: &str, server: &MariaDb) -> Vec<String> {
@@ -39,7 +39,7 @@ fn the_tables_of_3_2_tell_that_version() {
     server.sql("USE v31; DROP TABLE tandem_schema; CREATE TABLE ai_resource (id bigint PRIMARY KEY)");
     flags.push("-Dtandem.auth.password=Correct-horse-1".to_owned());
     flags.push("-Dnacos.deployment.type=server".to_owned());
-    let mut node = Node { flags, chooses_version: true, ..Node::new() };
+    let mut node = Node { flags, ..Node::new() };
     node.start().until_ready();
     assert!(node.get("/v1/console/server/state").1.contains(r#""version":"3.2.0""#), "{}", node.log());
 }
@@ -85,7 +85,7 @@ fn every_layout_serves_the_same_and_takes_the_backups_of_the_others() {
         server.sql("SELECT table_schema, table_name, column_name, column_type FROM information_schema.columns WHERE table_schema LIKE 'v%' ORDER BY 1, 2, 3")
     };
     let storages = ["2.3", "2.5", "3.1"].map(|version| database_of(version, &server));
-    let (before, embedded) = (shape(), standalone());
+    let (before, embedded) = (shape(), standalone_as_1_4(&[]));
     embedded.fill(0);
     let right = answers(&embedded);
     keeps_keys(&embedded);
@@ -93,14 +93,14 @@ fn every_layout_serves_the_same_and_takes_the_backups_of_the_others() {
     let (there, back) = (folder.path().join("there"), folder.path().join("back"));
     embedded.run(&["backup", text(&there)]);
     for flags in storages.into_iter().chain([postgres.flags()]) {
-        let mut node = standalone_with(flags.clone());
+        let mut node = standalone_as_1_4(&flags);
         node.fill(0);
         assert_eq!(answers(&node), right, "{flags:?}");
         keeps_keys(&node);
         node.run(&["backup", text(&back), "--force"]);
         node.kill();
         node.run(&["restore", text(&there), "--force"]);
-        let other = Node::new();
+        let other = Node::with(&[AS_1_4]);
         other.run(&["restore", text(&back)]);
         for mut node in [node, other] {
             node.start().until_ready();
@@ -130,6 +130,8 @@ fn a_key_without_a_column_is_refused() {
 fn the_default_namespace_of_3_x_has_twins() {
     let Some(server) = MariaDb::start() else { return };
     let mut flags = database_of("3.1", &server);
+    // As Nacos 1.4, a node learns from the rows how the default namespace is stored.
+    flags.push(AS_1_4.to_owned());
     server.sql(
         "USE v31; DELETE FROM users; DELETE FROM roles; INSERT INTO config_info (data_id, group_id, tenant_id, content, gmt_modified) \
          VALUES ('a', 'G', '', 'old', '2020-01-01'), ('a', 'G', 'public', 'a', '2021-01-01'), ('b', 'G', '', 'b', '2021-01-01'); \

@@ -73,7 +73,7 @@ fn roles_follow_groups_at_each_login_and_other_roles_stay() {
     let node = standalone_with([flags, on_mysql(&server, "nacos")].concat());
     let admin = Api::admin(&node);
     assert_eq!([login(&node, "Ann", "ann-secret"), login(&node, "bob", "bob-secret")], ["LDAP_ann", "LDAP_bob"]);
-    admin.done("POST /v1/auth/roles", &[("username", "LDAP_ann"), ("role", "own")]);
+    admin.done("POST /v3/auth/role", &[("username", "LDAP_ann"), ("role", "own")]);
     let roles = || server.sql("SELECT username, role FROM nacos.roles WHERE username <> 'nacos' ORDER BY 1, 2");
     assert_eq!(roles(), "LDAP_ann|dev\nLDAP_ann|own\nLDAP_bob|ROLE_ADMIN");
     slapd.restart_with(|users| users.replace("member: uid=ann", "member: uid=bob").replace("-secret", "-new"));

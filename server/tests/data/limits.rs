@@ -10,7 +10,7 @@ use tandem_test_support::postgres::Postgres;
 use tandem_test_support::sweep;
 
 use super::layouts::database_of;
-use super::node::{FORM, Node, standalone_with, text};
+use super::node::{AS_1_4, FORM, Node, standalone_as_1_4, standalone_with, text};
 
 /// Limits on a size: the maximum, the write, and the request that shows it. `{v}` is a value of the size, and `{n}` a name of
 /// the write's own. A write is a request line, a form, and at times a header.
@@ -148,7 +148,7 @@ fn keeps_what_it_acknowledges(flags: Vec<String>, seed: u64) {
     let _cores = super::finish::LOAD.read();
     let (is_embedded, mut random) = (flags.is_empty(), SmallRng::seed_from_u64(seed));
     let open = ["admin", "console"].map(|it| format!("-Dnacos.core.auth.{it}.enabled=false"));
-    let mut node = standalone_with([flags, open.into()].concat());
+    let mut node = standalone_as_1_4(&[flags, open.into()].concat());
     node.write("PUT /v1/ns/operator/switches", "entry=check&value=false");
     node.write("POST /v1/auth/users", "username=owner&password=hunter2");
     node.write("POST /v1/auth/roles", "username=owner&role=owners");
@@ -172,7 +172,7 @@ fn keeps_what_it_acknowledges(flags: Vec<String>, seed: u64) {
     }
     node.start().until_ready();
     check(&node, "after a restart");
-    let (file, mut restored) = (node.home.path().join("backup"), Node::new());
+    let (file, mut restored) = (node.home.path().join("backup"), Node::with(&[AS_1_4]));
     node.run(&["backup", text(&file)]);
     restored.run(&["restore", text(&file)]);
     restored.start().until_ready();

@@ -3,7 +3,7 @@
 use tandem_test_support::mariadb::MariaDb;
 use tandem_test_support::process::ports;
 
-use super::node::{Node, cluster, files, list_members, standalone, start_cluster};
+use super::node::{Node, cluster, files, list_members, standalone, standalone_as_1_4, start_cluster};
 
 /// The flags for a MySQL database of its own on this server.
 pub(super) fn on_mysql(server: &MariaDb, database: &str) -> Vec<String> {
@@ -110,7 +110,7 @@ fn a_time_on_mysql_leaves_the_embedded_database_alone() {
 
 #[test]
 fn a_snapshot_keeps_services_whose_names_are_no_file_names() {
-    let mut node = standalone();
+    let mut node = standalone_as_1_4(&[]);
     let services = ["namespaceId=a/b&serviceName=s".to_owned(), format!("serviceName={}", "s".repeat(300))];
     services.iter().for_each(|service| node.write("POST /v1/ns/service", service));
     node.snapshot();

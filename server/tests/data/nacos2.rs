@@ -6,7 +6,7 @@ use tandem_test_support::mariadb::MariaDb;
 use super::clients::{Api, Sdk, grpc};
 use super::kinds::{Kind, STATED};
 use super::moving::on_mysql;
-use super::node::{KEY, Node, PROGRAM, files, list_members, standalone, start_cluster, text};
+use super::node::{KEY, Node, PROGRAM, files, list_members, standalone, standalone_as_1_4, start_cluster, text};
 use super::restarts::{failures_during_a_restart, move_and_deregister};
 use super::upgrade::{former_cluster, former_program, restart_with};
 
@@ -23,7 +23,7 @@ fn cluster_of(server: &MariaDb, version: &str, more: &[&str]) -> [Node; 3] {
     let database = format!("nacos{}", &version[..1]);
     let more = more.iter().map(ToString::to_string).collect();
     let flags = [on_mysql(server, &database), more, vec![key, format!("-Dtandem.cluster.nacos={version}")]].concat();
-    let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), chooses_version: true, ..Node::new() });
+    let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), ..Node::new() });
     start_cluster(&mut nodes);
     nodes.iter_mut().for_each(|node| drop(node.flags.pop()));
     nodes
@@ -167,7 +167,7 @@ fn a_stopped_member_is_inspected_repaired_recovered_and_restored() {
 #[test]
 fn a_restore_names_the_instance_that_such_a_cluster_cannot_hold() {
     let Some(server) = MariaDb::start() else { return };
-    let source = standalone();
+    let source = standalone_as_1_4(&[]);
     for name in ["A", "B"] {
         let at = format!("serviceName=twice&ip=127.0.0.1&port=1&ephemeral=false&clusterName={name}");
         source.write(&format!("POST {INSTANCE}"), &at);
@@ -300,7 +300,6 @@ fn a_node_that_cannot_be_a_member_says_why() {
     ] {
         nodes[0] = node;
         nodes[0].port = port;
-        nodes[0].chooses_version = true;
         nodes[0].flags = more
             .map(|flag| flags.iter().cloned().chain(flag.split_terminator(' ').map(str::to_owned)).collect())
             .unwrap_or_default();

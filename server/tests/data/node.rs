@@ -28,8 +28,6 @@ pub(super) struct Node {
     pub(super) address: &'static str,
     /// The address by which members know it.
     pub(super) ip: &'static str,
-    /// Whether it is left to find its version of Nacos. Otherwise it responds as 1.4, unless a flag names another.
-    pub(super) chooses_version: bool,
 }
 
 /// Exit code and output of a command.
@@ -106,11 +104,19 @@ pub(super) fn cluster_with(flags: &[&str]) -> [Node; 3] {
     nodes
 }
 
+/// The flag for a test of what only Nacos 1.4 does.
+pub(super) const AS_1_4: &str = "-Dtandem.compat=1.4";
+
 /// A signing key for tokens.
 pub(super) const KEY: &str = "c29tZS1sb25nLWtleS1vZi10aGlydHktdHdvLWJ5dGVzLW9yLW1vcmU=";
 
 pub(super) fn standalone() -> Node {
     standalone_with(Vec::new())
+}
+
+/// A standalone node with these flags that responds as Nacos 1.4.
+pub(super) fn standalone_as_1_4(flags: &[String]) -> Node {
+    standalone_with([flags, &[AS_1_4.to_owned()]].concat())
 }
 
 pub(super) fn standalone_with(flags: Vec<String>) -> Node {
@@ -123,16 +129,7 @@ impl Node {
     pub(super) fn new() -> Self {
         let [port] = ports();
         let (home, program) = (tempfile::tempdir().unwrap(), PROGRAM.into());
-        Node {
-            process: None,
-            home,
-            port,
-            flags: Vec::new(),
-            program,
-            address: "127.0.0.1",
-            ip: "127.0.0.1",
-            chooses_version: false,
-        }
+        Node { process: None, home, port, flags: Vec::new(), program, address: "127.0.0.1", ip: "127.0.0.1" }
     }
 
     pub(super) fn with(flags: &[&str]) -> Self {
@@ -146,15 +143,13 @@ impl Node {
         let log = fs::File::create(self.home.path().join("log")).unwrap();
         let has = |part: &str| self.flags.iter().any(|flag| flag.contains(part));
         let takes_port_8080 = (has("tandem.compat=3") || has("tandem.cluster.nacos=3")) && !has("nacos.console.port");
-        let has_version = self.chooses_version || has("tandem.compat") || has("tandem.cluster.nacos");
         // A limit on the size of files then acts like a full disk.
         let child = Command::new("sh")
             .args(["-c", r#"trap "" XFSZ; exec "$0" "$@""#, text(&self.program)])
             .args(["--ip", self.ip, "--address", self.address])
             .args(["--mode", mode, "--port", &self.port.to_string(), "--home", text(self.home.path())])
-            .args(["-Dmanagement.endpoints.web.exposure.include=*", "-Dtandem.grpc=false"])
+            .arg("-Dmanagement.endpoints.web.exposure.include=*")
             .args(takes_port_8080.then_some("-Dnacos.deployment.type=server"))
-            .args((!has_version).then_some("-Dtandem.compat=1.4"))
             .args(&self.flags)
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap())

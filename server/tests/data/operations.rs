@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node, closing};
-use super::node::{FORM, Node, standalone_with, start_cluster};
+use super::node::{AS_1_4, FORM, Node, standalone_with, start_cluster};
 
 const OPEN: [&str; 2] = ["-Dnacos.core.auth.admin.enabled=false", "-Dnacos.core.auth.console.enabled=false"];
 
@@ -93,7 +93,7 @@ fn the_subscribers_of_a_namespace_are_not_those_of_a_longer_one() {
 
 #[test]
 fn subscribers_of_a_longer_namespace_are_hidden_when_only_operators_log_in() {
-    let flags = closing(&[PASSWORD]).into_iter().map(|it| it.replace("auth.enabled", "auth.admin.enabled"));
+    let flags = closing(&[PASSWORD, AS_1_4]).into_iter().map(|it| it.replace("auth.enabled", "auth.admin.enabled"));
     lists_the_subscribers_of_one_namespace(&flags.collect::<Vec<_>>());
 }
 

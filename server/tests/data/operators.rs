@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::kinds::Kind;
-use super::node::{Node, cluster, files};
+use super::node::{AS_1_4, Node, cluster, cluster_with, files};
 use super::released::Fixture;
 
 /// The last octet of each instance with this value, sorted.
@@ -31,7 +31,7 @@ fn create(node: &Node, service: &str, instances: usize) {
 
 #[test]
 fn a_health_that_was_set_by_hand_outlasts_restarts_and_ends_with_its_instance() {
-    let mut nodes = cluster();
+    let mut nodes = cluster_with(&[AS_1_4]);
     create(&nodes[0], "web", 5);
     let all_show = |nodes: &[Node], unhealthy: &[usize]| {
         for node in nodes {

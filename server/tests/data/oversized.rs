@@ -7,7 +7,7 @@ use std::process::Command;
 use rustix::process::{Resource, Rlimit, prlimit};
 use zip::write::{SimpleFileOptions, ZipWriter};
 
-use super::node::{Node, PROGRAM, standalone, text};
+use super::node::{AS_1_4, Node, PROGRAM, standalone, text};
 
 const MEMORY_BYTES: u64 = 512 << 20;
 const PROCESSOR_S: u64 = 2;
@@ -97,7 +97,7 @@ fn inspect_and_restore_refuse_them() {
 
 #[test]
 fn a_node_without_room_for_a_subscriber_names_the_setting() {
-    let mut node = Node::with(&["-Dtandem.max-subscription-memory=1MB"]);
+    let mut node = Node::with(&["-Dtandem.max-subscription-memory=1MB", AS_1_4]);
     node.start().until_ready();
     let is_pushed = |number: &usize| {
         let clusters = format!("{number}{}", "c".repeat(10_000));

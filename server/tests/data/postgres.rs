@@ -69,7 +69,7 @@ fn the_official_schema_takes_every_write_and_every_backup() {
     other.run(&["restore", text(&back)]);
     for mut node in [node, other] {
         node.start().until_ready();
-        assert!(node.get("/v1/auth/users?pageNo=1&pageSize=9").1.contains(r#""totalCount":2"#));
+        assert!(node.get("/v1/auth/users?search=accurate&pageNo=1&pageSize=9").1.contains(r#""totalCount":2"#));
         assert!(node.get("/v1/console/namespaces").1.contains("renamed"));
         assert_eq!(detail(&node, "dataId=far&group=F")["content"], "x2");
     }

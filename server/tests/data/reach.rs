@@ -8,7 +8,8 @@ use std::sync::LazyLock;
 
 use regex::{Regex, RegexSet};
 use serde_json::{Value, json};
-use tandem_http_api::routes::{self, Family, Route};
+use tandem_http_api::route::{Family, Route};
+use tandem_http_api::routes;
 use tandem_test_support::sweep;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node, encoded};
@@ -28,8 +29,8 @@ static PUBLIC: LazyLock<Regex> = LazyLock::new(|| {
 /// The routes that are not about one configuration or service, so that its owner may be refused.
 static NOT_FOR_OWNERS: LazyLock<RegexSet> = LazyLock::new(|| {
     RegexSet::new([
-        // The status page, and routes that no permission for a service opens.
-        "^/(index.html)?$|^/v1/ns/health(/instance)?$|^/v1/ns/api/clientBeat$",
+        // Routes that no permission for a service opens.
+        "^/v1/ns/health(/instance)?$|^/v1/ns/api/clientBeat$",
         "/(auth|core|actuator)(/|$)|/(ops|operator|distro|raft|communication|capacity|metrics)(/|$)",
         "/namespaces?(/|$)|/client(/list|/publish/list|/subscribe/list)?$",
         "/console/(users|roles|permissions|cluster|alarms|clients?)$",

@@ -11,7 +11,7 @@ use zip::ZipArchive;
 use super::layouts::database_of;
 use super::locks::{GRPC, acquire, served_sdk};
 use super::moving::on_mysql;
-use super::node::{Node, list_members, text};
+use super::node::{AS_1_4, Node, list_members, text};
 
 /// A node that responds as Nacos 3.1 then serves all routes of `expected.json`.
 const ALL_ROUTES: [&str; 5] = [
@@ -114,7 +114,7 @@ fn the_folders_of_all_releases_open_whole() {
         ("fcccfc17", "format 4"),
         ("7834b002", "format 4"),
     ] {
-        let mut node = Node::new();
+        let mut node = Node::with(&[AS_1_4]);
         let fixture = Fixture::unpack_at(&node, release);
         assert!(node.run(&["inspect"]).contains(format));
         let backup = new_backup_of(&node);
@@ -125,7 +125,7 @@ fn the_folders_of_all_releases_open_whole() {
         fixture.is_served_by(&mut node);
         node.snapshot();
         fixture.is_served_by(&mut node);
-        fixture.is_restored_from(&backup, &[]);
+        fixture.is_restored_from(&backup, &[AS_1_4]);
     }
 }
 
@@ -140,7 +140,7 @@ fn the_locks_and_the_backups_of_releases_open_whole() {
         if release == "7834b002" {
             holds_the_locks_with_owners(&node);
         }
-        fixture.is_restored_from(&node.home.path().join("backup"), &[]);
+        fixture.is_restored_from(&node.home.path().join("backup"), &[AS_1_4]);
     }
 }
 
@@ -154,7 +154,6 @@ fn the_folder_of_a_member_of_nacos_2_opens_whole() {
 
     let Some(server) = MariaDb::start() else { return };
     member.flags = on_mysql(&server, "nacos2");
-    member.chooses_version = true;
     // The other members are gone, and this one has another address.
     member.run(&["recover"]);
     list_members(std::slice::from_ref(&member));
@@ -173,11 +172,10 @@ fn opens_as_a_member_of_nacos_3(name: &str) {
     let mut member = Node::new();
     let fixture = Fixture::unpack_at(&member, name);
     let backup = member.home.path().join("backup");
-    fixture.is_restored_from(&backup, &[]);
+    fixture.is_restored_from(&backup, &ALL_ROUTES);
 
     let Some(server) = MariaDb::start() else { return };
     member.flags = database_of("3.1", &server);
-    member.chooses_version = true;
     // The tables are not in the folder of a member, so another node gives them to the database server.
     Node { flags: member.flags.clone(), ..Node::new() }.run(&["restore", text(&backup), "--force"]);
     member.flags.extend(ALL_ROUTES.into_iter().chain([GRPC]).map(str::to_owned));

@@ -3,7 +3,7 @@
 use tandem_test_support::mariadb::MariaDb;
 
 use super::moving::on_mysql;
-use super::node::{KEY, Node, list_members, standalone, standalone_with, start_cluster, text, tool};
+use super::node::{KEY, Node, list_members, standalone, standalone_as_1_4, start_cluster, text, tool};
 
 const FILE: &str = "conf/application.properties";
 
@@ -40,9 +40,8 @@ fn authentication_follows_the_file_of_a_running_node() {
 
 #[test]
 fn the_default_of_3_x_closes_all_but_the_api_of_clients() {
-    let node = standalone_with(
-        ["-Dnacos.core.auth.admin.enabled=true", "-Dtandem.auth.password=first"].map(str::to_owned).into(),
-    );
+    let node =
+        standalone_as_1_4(&["-Dnacos.core.auth.admin.enabled=true", "-Dtandem.auth.password=first"].map(str::to_owned));
     let (config, instance) = ("/v1/cs/configs?dataId=a&group=G", "/v1/ns/instance?serviceName=s&ip=127.0.0.9&port=9");
     for (line, status) in [
         (format!("POST {config}&content=x"), 200),

@@ -8,7 +8,7 @@ use tandem_test_support::mariadb::MariaDb;
 
 use super::clients::{Api, PASSWORD, closed_node, closing};
 use super::moving::on_mysql;
-use super::node::{Node, list_members, standalone, standalone_with, start_cluster, text, tool};
+use super::node::{AS_1_4, Node, list_members, standalone, standalone_with, start_cluster, text, tool};
 
 const PUBLIC_KEY: &str = "-Dnacos.core.auth.default.token.secret.key=VGhpc0lzTXlDdXN0b21TZWNyZXRLZXkwMTIzNDU2Nzg=";
 
@@ -37,7 +37,7 @@ fn version(node: &Node) -> String {
 }
 
 fn unversioned(flags: Vec<String>) -> Node {
-    Node { flags, chooses_version: true, ..Node::new() }
+    Node { flags, ..Node::new() }
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn the_tables_of_an_official_nacos_keep_their_password_from_this_host() {
     let Some(server) = MariaDb::start() else { return };
     let mut node = standalone_with(on_mysql(&server, "official"));
     server.sql("DROP TABLE official.tandem_schema");
-    node.flags.extend(closing(&[]));
+    node.flags.extend(closing(&[AS_1_4]));
     node.start().until_ready();
     // A proxy on this host would pass the rights of an operator on.
     assert!(generated_password(&node).is_none() && !logs_in(&node, "nacos"));
@@ -178,7 +178,7 @@ fn a_new_home_takes_the_version_of_its_members_or_its_backup() {
     let [first, _, last] = &mut nodes;
     last.kill();
     fs::remove_dir_all(last.data()).unwrap();
-    (last.flags, last.chooses_version) = (Vec::new(), true);
+    last.flags = Vec::new();
     last.start().until_ready();
     assert_eq!(version(last), "2.2.0");
 

@@ -1,11 +1,11 @@
-//! Generates `docs/api.md` from the table of routes, so that both always agree.
+//! Generates `docs/api.md` and the harness's list of routes from the table of routes, so that they always agree.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use tandem_auth::resource::{ADMIN, Action};
-use tandem_http_api::guard::{Guard, Resource};
-use tandem_http_api::routes::{self, Caller, Family, Route};
+use tandem_http_api::route::{Caller, Family, Guard, Resource, Route};
+use tandem_http_api::routes;
 
 /// If it is 1, the test writes the file instead of comparing it.
 const ACCEPT: &str = "TANDEM_ACCEPT_API";
@@ -22,7 +22,7 @@ Parameters and responses are the same as in Nacos, except for the listed [differ
 - *Since* is the first Nacos generation that has the path.
 - The paths under `/v3/console` are served on [the console port](console.md#the-console-port-of-nacos-3).
 
-The page is generated from the routes in `server/src/http`. [CONTRIBUTING.md](../CONTRIBUTING.md#generated-files) has the command.
+The page is generated from the routes in `server/http-api/src/routes`. [CONTRIBUTING.md](../CONTRIBUTING.md#generated-files) has the command.
 ";
 
 /// Titles of the sections, each with the beginnings of its paths. The last that fits counts.
@@ -97,12 +97,25 @@ fn reference() -> String {
     START.to_owned() + &String::from_iter(tables)
 }
 
-#[test]
-fn the_published_reference_is_that_of_the_routes() {
-    let (path, written) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/api.md"), reference());
-    if std::env::var(ACCEPT).is_ok_and(|it| it == "1") {
-        std::fs::write(&path, &written).unwrap();
+#[track_caller]
+fn assert_generated(file: &str, written: &str) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(file);
+    if std::env::var(ACCEPT).is_ok_and(|value| value == "1") {
+        std::fs::write(&path, written).unwrap();
     }
     let published = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(published == written, "docs/api.md is not that of the routes; run this again with {ACCEPT}=1");
+    assert!(published == written, "{file} is not that of the routes; run this again with {ACCEPT}=1");
+}
+
+#[test]
+fn the_published_reference_is_that_of_the_routes() {
+    assert_generated("docs/api.md", &reference());
+}
+
+#[test]
+fn the_harness_knows_the_routes() {
+    let api = routes::all().into_iter().filter(|route| route.family != Family::Console);
+    let lines: BTreeSet<_> = api.map(|route| (route.path, route.method)).collect();
+    let written: String = lines.into_iter().map(|(path, method)| format!("{method} {path}\n")).collect();
+    assert_generated("harness/conformance/src/verify/tandem_routes.txt", &written);
 }

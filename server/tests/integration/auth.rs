@@ -11,7 +11,8 @@ use serde_json::Value;
 use tandem_auth::resource::{Action, PASSWORD};
 use tandem_auth::token::Tokens;
 use tandem_common::clock::now_ms;
-use tandem_http_api::guard::{Guard, Resource};
+use tandem_common::compat::Compat;
+use tandem_http_api::route::{Guard, Resource};
 use tandem_http_api::routes;
 use tandem_settings::auth::SigningKey;
 use tandem_settings::storage::StorageSettings;
@@ -140,6 +141,7 @@ pub(crate) async fn replay(storage: StorageSettings) {
     let mut compared = 0;
     for suite in ["auth-off", "auth-on", "auth-uawhite", "auth-noidentity"] {
         let server = Server::with(|settings| {
+            settings.compat = Compat::OF_1_4;
             settings.storage = storage.clone();
             settings.auth.is_enabled = suite != "auth-off";
             settings.auth.key = SigningKey::parse(KEY).unwrap();
@@ -255,9 +257,6 @@ const OFFICIAL: &[(&str, &str, Resource, Action)] = {
         ("POST", "/v1/cs/configs/listener", Config, Read),
         ("GET", "/v1/cs/configs/listener", Config, Read),
         ("GET", "/v1/cs/ops/derby", Resource::Everything, Read),
-        // The page at this address shows services here.
-        ("GET", "/", Resource::Everything, Read),
-        ("GET", "/index.html", Resource::Everything, Read),
     ]
 };
 
@@ -304,6 +303,7 @@ fn the_same_endpoints_are_guarded_as_at_official_nodes() {
 
 async fn closed() -> Server {
     Server::with(|settings| {
+        settings.compat = Compat::OF_1_4;
         settings.auth.is_enabled = true;
         settings.auth.key = SigningKey::parse(KEY).unwrap();
     })
@@ -472,7 +472,8 @@ fn members_share_users_through_their_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn members_share_users_in_one_database() {
+#[ignore = "needs a database; .ci/acceptance runs it"]
+async fn with_database_members_share_users_in_one_database() {
     let Some(database) = MariaDb::start() else { return };
     database.command("select 1").await;
     let flags = mysql_flags(database.port);
@@ -489,14 +490,11 @@ async fn no_other_spelling_leads_around_the_guard() {
         "POST /nacos/v1/console/namespaces?_method=delete&namespaceId=a",
         "POST /nacos/v1/ns/instance?_method=delete&serviceName=s&ip=a&port=1",
         "GET /nacos/v1/ns/api/clientBeat?dom=s&ip=a&port=1",
-        "GET /nacos/?still=1",
         "GET /nacos/console/users/",
     ] {
         for header in ["Accept: */*", "User-Agent: Nacos-Server:v1.4.1", "Client-Version: Nacos-Server"] {
             let answer = server.send(line, &[header], "").await;
-            // Operators may read the page, and this host is one.
-            let expected = if line == "GET /nacos/?still=1" { 200 } else { 403 };
-            assert_eq!(answer.status(), expected, "{line} {header}: {}", answer.body);
+            assert_eq!(answer.status(), 403, "{line} {header}: {}", answer.body);
         }
     }
     let (port, head) = (server.port, "HEAD /nacos/v1/auth/users?pageNo=1&pageSize=9");

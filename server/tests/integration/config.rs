@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use reqwest::{Client, Method, Response};
 use serde_json::Value;
+use tandem_common::compat::Compat;
 use tandem_database::sql;
 use tandem_node::Node;
 use tandem_settings::storage::StorageSettings;
@@ -218,7 +219,11 @@ async fn answers_are_those_of_the_recording() {
 }
 
 pub(crate) async fn replay(storage: StorageSettings) {
-    let server = Server::with(|settings| settings.storage = storage).await;
+    let server = Server::with(|settings| {
+        settings.compat = Compat::OF_1_4;
+        settings.storage = storage;
+    })
+    .await;
     let client = Client::new();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compat/recordings/1.4.1/config-api-observed.jsonl");
     let recording = std::fs::read_to_string(path).unwrap();
@@ -536,7 +541,8 @@ pub(crate) fn mysql_flags(port: u16) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_with_one_database_serve_the_same() {
+#[ignore = "needs a database; .ci/acceptance runs it"]
+async fn with_database_nodes_with_one_database_serve_the_same() {
     let Some(database) = MariaDb::start() else { return };
     database.command("select 1").await;
     let mut cluster = Cluster::start(&mysql_flags(database.port));
@@ -639,7 +645,8 @@ async fn no_acknowledged_publication_is_lost_by_a_kill() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_acknowledged_publication_is_lost_by_a_kill_with_mysql() {
+#[ignore = "needs a database; .ci/acceptance runs it"]
+async fn with_database_no_acknowledged_publication_is_lost_by_a_kill_with_mysql() {
     let Some(database) = MariaDb::start() else { return };
     database.command("select 1").await;
     acknowledged_publications_survive_kills(&mysql_flags(database.port)).await;

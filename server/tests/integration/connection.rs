@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tandem_common::budget::Shares;
+use tandem_common::compat::Compat;
 use tandem_common::limits::Limits;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -106,7 +107,11 @@ async fn compare(address: &str, expected: impl Fn(&Case) -> &str) {
 
 #[tokio::test]
 async fn answers_are_those_of_the_table() {
-    let server = Server::with(|settings| settings.browsers.hosts = vec!["*".to_owned()]).await;
+    let server = Server::with(|settings| {
+        settings.compat = Compat::OF_1_4;
+        settings.browsers.hosts = vec!["*".to_owned()];
+    })
+    .await;
     let address = format!("127.0.0.1:{}", server.port);
     compare(&address, |case| case.tandem.as_ref().unwrap_or(&case.nacos)).await;
 }

@@ -20,7 +20,8 @@ const NS: &str = "/nacos/v1/ns";
 const CHANGE_MAX: Duration = Duration::from_secs(25);
 
 async fn server() -> Server {
-    let server = Server::start(true).await;
+    // Only as Nacos 1.4 can a service have both ephemeral and persistent instances.
+    let server = Server::of_1_4().await;
     // Short intervals between checks.
     server.node.switches.change(|switches| {
         switches.tcp_health_params.max = 3_000;
@@ -247,7 +248,8 @@ async fn a_check_that_ends_after_its_checker_was_replaced_changes_nothing() {
 }
 
 #[tokio::test]
-async fn mysql_takes_a_read_only_server_for_a_replica() {
+#[ignore = "needs a database; .ci/acceptance runs it"]
+async fn with_database_mysql_takes_a_read_only_server_for_a_replica() {
     let Some(database) = MariaDb::start() else { return };
     database.command("select 1").await;
     let server = server().await;

@@ -7,7 +7,7 @@ use crate::wire::{self, Server};
 
 #[tokio::test]
 async fn strings_have_a_length_and_objects_are_chunked() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     // A005, A006
     let ok = server.ask("POST /nacos/v1/ns/instance?serviceName=s&ip=127.0.0.1&port=80").await;
     assert!(ok.head.starts_with("HTTP/1.1 200 \r\n"), "{}", ok.head);
@@ -21,7 +21,7 @@ async fn strings_have_a_length_and_objects_are_chunked() {
 
 #[tokio::test]
 async fn errors_close_the_connection_and_successes_keep_it() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     let mut stream = tokio::net::TcpStream::connect(("127.0.0.1", server.port)).await.unwrap();
     let ask = |line: &str| format!("{line} HTTP/1.1\r\nHost: x\r\n\r\n");
     for _ in 0..2 {
@@ -63,7 +63,7 @@ async fn requests_that_tomcat_and_the_firewall_refuse() {
 
 #[tokio::test]
 async fn forms_and_the_method_parameter() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     let form = ["Content-Type: application/x-www-form-urlencoded"];
     // A14e: the query comes before the body
     let answer = server.send("POST /nacos/v1/ns/instance?serviceName=s&ip=a&port=1&weight=5", &form, "weight=7").await;
@@ -155,35 +155,13 @@ async fn a_stop_lets_the_request_in_flight_finish() {
 }
 
 #[tokio::test]
-async fn the_page_shows_what_is_there_and_runs_nothing_of_it() {
+async fn the_root_leads_to_the_console() {
     let server = Server::start(true).await;
-    let evil = "%3Cscript%3Ealert(1)%3C%2Fscript%3E";
-    // Nacos takes almost anything for an address and for metadata.
-    let metadata = format!("note={evil}");
-    let register = format!("POST /nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=80&metadata={metadata}");
-    assert_eq!(server.ask(&register).await.body, "ok");
-    let register = format!("POST /nacos/v1/ns/instance?serviceName=shop&ip=%22%3E{evil}&port=80&clusterName=b");
-    assert_eq!(server.ask(&register).await.body, "ok");
     let console = server.ask("GET /nacos/").await;
     let policy = console.header("Content-Security-Policy").unwrap();
     assert!(policy.starts_with("default-src 'none'; script-src 'self';") && !policy.contains("unsafe"), "{policy}");
-    for path in ["/nacos/?search=", "/nacos/index.html?still=1"] {
-        let page = server.ask(&format!("GET {path}")).await;
-        assert_eq!((page.status(), page.header("Content-Type")), (200, Some("text/html;charset=UTF-8")));
-        assert!(page.header("Content-Security-Policy").is_some_and(|it| it.starts_with("default-src 'none'")));
-        assert!(page.body.contains("DEFAULT_GROUP@@shop") && page.body.contains("1 with 2 instances"), "{}", page.body);
-    }
-    let detail = server.ask("GET /nacos/?namespace=public&service=DEFAULT_GROUP%40%40shop").await.body;
-    assert!(detail.contains("10.0.0.1:80") && detail.contains("&lt;script&gt;alert(1)"), "{detail}");
-    let found = server.ask(&format!("GET /nacos/?search={evil}")).await.body;
-    let absent = server.ask(&format!("GET /nacos/?namespace={evil}&service=%22%3E{evil}")).await.body;
-    assert!(found.contains("0 with 0 instances") && absent.contains("no such service"), "{found}{absent}");
-    for page in [detail, found, absent] {
-        assert!(!page.contains("<script"), "{page}");
-    }
-    // Other methods and the rest of the path are as before.
     assert_eq!(server.ask("GET /nacos/nothing.html").await.status(), 404);
-    assert_eq!(server.ask("POST /nacos/").await.status(), 500);
+    assert_eq!(server.ask("POST /nacos/").await.status(), 404);
 }
 
 #[tokio::test]

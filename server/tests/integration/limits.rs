@@ -2,6 +2,7 @@
 use std::time::{Duration, Instant};
 
 use tandem_common::budget::Shares;
+use tandem_common::compat::Compat;
 use tandem_common::limits::{Limits, Pace};
 use tandem_test_support::wait::eventually_ok;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -123,7 +124,11 @@ async fn a_body_must_arrive_at_some_pace() {
 async fn clients_that_read_nothing_lose_their_connection() {
     let pace = Pace { grace: Duration::from_secs(1), bytes_per_second: 1_000_000_000 };
     let connections = Shares { all: 4, reserved: 0 };
-    let server = Server::limited(true, Limits { pace, connections, ..Limits::default() }).await;
+    let server = Server::with(|settings| {
+        settings.compat = Compat::OF_1_4;
+        settings.limits = Limits { pace, connections, ..Limits::default() };
+    })
+    .await;
     let metadata = "x".repeat(1_000_000);
     let body = format!("metadata=a%3D{metadata}");
     let mut stream = connect(&server, 1).await;
@@ -171,7 +176,7 @@ async fn no_host_takes_all_connections_and_members_find_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn answers_made_of_everything_are_given_to_clients_one_at_a_time() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     let turn = server.node.reads_of_all.acquire().await.unwrap();
     let page = "pageNo=1&pageSize=10";
     let of_everything =
@@ -217,7 +222,11 @@ async fn large_requests_wait_for_each_other_and_nobody_waits_for_them() {
 #[tokio::test]
 async fn names_and_parameters_are_bounded() {
     let limits = Limits { parameter_bytes: 2000, ..Limits::default() };
-    let server = Server::limited(true, limits).await;
+    let server = Server::with(|settings| {
+        settings.compat = Compat::OF_1_4;
+        settings.limits = limits;
+    })
+    .await;
     let long = |bytes: usize| "n".repeat(bytes);
     for (parameters, status) in [
         (format!("serviceName={}&ip=a", long(1009)), 200),
@@ -237,7 +246,7 @@ async fn names_and_parameters_are_bounded() {
 /// Without limits, each of these requests would take minutes of CPU time or gigabytes of memory.
 #[tokio::test]
 async fn one_request_of_a_few_megabytes_stops_nobody() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     let key = "com.alibaba.nacos.naming.iplist.ephemeral.public##DEFAULT_GROUP@@";
     // Two names with one hash, so that they come in turn in whatever order.
     let keys = |count: usize| format!("{key}Aa,{key}BB,").repeat(count / 2);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tandem_common::compat::Compat;
 use tandem_http_api::server;
 use tandem_node::Node;
 use tandem_settings::Settings;
@@ -27,7 +28,8 @@ impl Member {
     async fn start(listener: TcpListener, members: &[String]) -> Self {
         let home = tempfile::tempdir().unwrap();
         let port = listener.local_addr().unwrap().port();
-        let settings = Settings::loopback(home.path(), port).with_members(members);
+        let settings =
+            Settings { compat: Compat::OF_1_4, ..Settings::loopback(home.path(), port).with_members(members) };
         let node = Node::new(settings);
         let (stop, stopped) = oneshot::channel::<()>();
         let serving = Arc::clone(&node);

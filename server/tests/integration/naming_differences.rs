@@ -1,6 +1,6 @@
 //! Each answer that differs from real Nacos 1.4.1 on purpose (compat/DIFFERENCES.md), through the wire.
 
-use crate::wire::Server;
+use crate::wire::{Server, as_1_4};
 
 const NS: &str = "/nacos/v1/ns";
 
@@ -10,7 +10,7 @@ async fn list(server: &Server, service: &str) -> String {
 
 #[tokio::test]
 async fn a_beat_without_ip_poisons_nothing() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     let beat = server.ask(&format!("PUT {NS}/instance/beat?serviceName=k&beat=%7B%22port%22:80%7D")).await;
     assert_eq!(beat.body, "{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}");
     server.ask(&format!("POST {NS}/instance?serviceName=k&ip=127.9.0.3&port=80")).await;
@@ -19,7 +19,7 @@ async fn a_beat_without_ip_poisons_nothing() {
 
 #[tokio::test]
 async fn a_metadata_batch_with_a_wrong_cluster_drops_nothing() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     server.ask(&format!("POST {NS}/instance?serviceName=m&ip=a&port=80&clusterName=C1")).await;
     let instances = "%5B%7B%22ip%22:%22a%22,%22port%22:80%7D%5D";
     let batch = format!("PUT {NS}/instance/metadata/batch?serviceName=m&metadata=q%3D1&instances={instances}");
@@ -30,7 +30,7 @@ async fn a_metadata_batch_with_a_wrong_cluster_drops_nothing() {
 
 #[tokio::test]
 async fn a_refused_patch_or_update_changes_nothing() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     server.ask(&format!("POST {NS}/instance?serviceName=f&ip=a&port=80&weight=5")).await;
     let patch = server.ask(&format!("PATCH {NS}/instance?serviceName=f&ip=a&port=80&weight=-1")).await;
     assert_eq!(patch.body, "caused: instance format invalid: The weights range from 0.0 to 10000.0;");
@@ -43,7 +43,7 @@ async fn a_refused_patch_or_update_changes_nothing() {
 
 #[tokio::test]
 async fn a_cluster_record_that_cannot_be_read_back_is_refused() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     server.ask(&format!("POST {NS}/service?serviceName=pc")).await;
     let put = |port: &str, checker: &str| {
         format!(
@@ -64,7 +64,7 @@ async fn a_cluster_record_that_cannot_be_read_back_is_refused() {
 
 #[tokio::test]
 async fn a_service_without_a_name_does_not_break_listings() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     assert_eq!(server.ask(&format!("POST {NS}/service?serviceName=x@@")).await.body, "ok");
     server.ask(&format!("POST {NS}/service?serviceName=y")).await;
     for path in ["service/names", "api/allDomNames", "catalog/services?pageNo=1&pageSize=10", "service?serviceName=x@@"]
@@ -75,7 +75,7 @@ async fn a_service_without_a_name_does_not_break_listings() {
 
 #[tokio::test]
 async fn an_unknown_status_override_freezes_nothing() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     let set = |value: &str| format!("PUT {NS}/operator/switches?entry=overriddenServerStatus&value={value}");
     for (value, status) in [("BOGUS", "UP"), ("DOWN", "DOWN")] {
         assert_eq!(server.ask(&set(value)).await.body, "ok");
@@ -89,7 +89,7 @@ async fn an_unknown_status_override_freezes_nothing() {
 
 #[tokio::test]
 async fn writes_that_need_consensus_are_refused_before_there_is_any() {
-    let server = Server::start(false).await;
+    let server = Server::changed(false, as_1_4).await;
     server.ask(&format!("POST {NS}/instance?serviceName=s&ip=a&port=1")).await;
     for (line, what) in [
         (format!("POST {NS}/instance?serviceName=p&ip=a&port=1&ephemeral=false"), "a persistent instance"),
@@ -111,7 +111,7 @@ async fn writes_that_need_consensus_are_refused_before_there_is_any() {
 
 #[tokio::test]
 async fn an_acknowledged_write_is_seen_at_once() {
-    let server = Server::start(true).await;
+    let server = Server::of_1_4().await;
     server.ask(&format!("POST {NS}/service?serviceName=n")).await;
     assert_eq!(server.ask(&format!("GET {NS}/service?serviceName=n")).await.status(), 200);
     server.ask(&format!("DELETE {NS}/service?serviceName=n")).await;

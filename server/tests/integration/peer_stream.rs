@@ -6,6 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use parking_lot::Mutex;
 use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::readiness::ServerStatus;
+use tandem_common::compat::Compat;
 use tandem_http_api::server;
 use tandem_naming::changes::Change;
 use tandem_naming::model::{Instance, InstanceId, ServiceId, ServiceState};
@@ -88,7 +89,8 @@ impl Pair {
         let (mut nodes, mut homes) = (Vec::new(), Vec::new());
         for ((listener, port), stream) in [one, two].into_iter().zip(ports).zip(stream) {
             let home = tempfile::tempdir().unwrap();
-            let mut settings = Settings::loopback(home.path(), port).with_members(&members);
+            let mut settings =
+                Settings { compat: Compat::OF_1_4, ..Settings::loopback(home.path(), port).with_members(&members) };
             settings.distro.peer_stream = stream;
             let node = Node::new(settings);
             tokio::spawn(server::serve(listener, None, Arc::clone(&node), std::future::pending()));

@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 use regex::RegexSet;
 use serde_json::{Value, json};
 use tandem_common::peers::client::encode;
-use tandem_http_api::pipeline;
-use tandem_http_api::routes::{self, Route, Router};
+use tandem_http_api::route::{Route, Router};
+use tandem_http_api::{pipeline, routes};
 use tandem_http_server::connection::head::Head;
 use tandem_settings::Settings;
 use tandem_settings::auth::SigningKey;
@@ -83,7 +83,7 @@ static READS: LazyLock<RegexSet> = LazyLock::new(|| {
 pub(crate) fn is_later(route: &Route) -> bool {
     let begins = ["/v2/", "/v3/", "/prometheus", "/v1/cs/history/configs", "/v1/auth/admin", "/v1/auth/users/admin"];
     let ends = ["/server/announcement", "/server/guide", "/selector/types", "/health/checkers", "/distro/client"];
-    route.family == routes::Family::Console
+    route.family == tandem_http_api::route::Family::Console
         || ["/v1/cs/metrics/current", "/v1/cs/metrics/cluster", "/v1/core/ops/log"].contains(&route.path)
         || ends.iter().any(|end| route.path.ends_with(end))
         || begins.iter().any(|begin| route.path.starts_with(begin))
@@ -146,7 +146,8 @@ async fn closed(change: impl FnOnce(&mut Settings)) -> Server {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_route_is_open_that_should_be_closed() {
-    let server = closed(|_| {}).await;
+    // Only as Nacos 1.4 does a node serve every route.
+    let server = closed(crate::wire::as_1_4).await;
     let stranger = Stranger(&server);
     assert_eq!(server.ask("POST /nacos/v3/auth/user/admin?password=p").await.status(), 200);
     let admin = stranger.token("nacos").await;

@@ -33,7 +33,8 @@ async fn the_recordings_hold_on_postgresql() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_recordings_hold_on_mysql_with_tls() {
+#[ignore = "needs a database; .ci/acceptance runs it"]
+async fn with_database_the_recordings_hold_on_mysql_with_tls() {
     let Some(server) = MariaDb::start_with_tls() else { return };
     server.command("select 1").await;
     config::replay(storage(&mysql_flags(server.port))).await;

@@ -316,7 +316,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_dropped_browser_leaves_no_process_behind() {
+    #[ignore = "needs a browser; .ci/acceptance runs it"]
+    fn with_browser_a_dropped_browser_leaves_no_process_behind() {
         let Some(browser) = Browser::start_or_skip() else { return };
         let port = browser.socket.get_ref().peer_addr().unwrap();
         drop(browser);

@@ -50,8 +50,8 @@ const PARAMETERS: &str = "dataId group groupName tenant namespaceId tag beta sho
     config_detail type types nid id pageNo pageSize serviceName clusters clusterName cluster ip port healthyOnly ephemeral \
     selector hasIpCount withInstances serviceNameParam groupNameParam instance checkNamespaceIdExist customNamespaceId";
 
-/// The table of the routes that Tandem serves.
-const TANDEM_ROUTES: &str = include_str!("../../../../docs/api.md");
+/// The routes that Tandem serves, as lines of method and path. A test of the server generates the file.
+const TANDEM_ROUTES: &str = include_str!("tandem_routes.txt");
 /// Nacos takes a request head of 512 KiB.
 const LINE_BYTES_MAX: u64 = 1 << 20;
 /// Most distinct reads, and the most bytes of one.
@@ -162,12 +162,7 @@ fn texts_of_json(line: &[u8]) -> Option<String> {
 }
 
 fn is_served(method: &str, path: &str) -> bool {
-    TANDEM_ROUTES.lines().any(|line| match Vec::from_iter(line.split('|').map(str::trim))[..] {
-        [_, methods, route, ..] => {
-            route.trim_matches('`') == path.trim_end_matches('/') && methods.split(", ").any(|it| it == method)
-        }
-        _ => false,
-    })
+    TANDEM_ROUTES.lines().any(|line| line.split_once(' ') == Some((method, path.trim_end_matches('/'))))
 }
 
 #[cfg(test)]

@@ -36,7 +36,8 @@ fn published(paths: &[PathBuf]) -> tempfile::TempDir {
 
 /// The sample has the smallest run of each kind, and a run of API cases whose pages are split.
 #[test]
-fn every_link_and_anchor_leads_somewhere_in_a_site_with_every_kind_of_run() {
+#[ignore = "needs a browser; .ci/acceptance runs it"]
+fn with_browser_every_link_and_anchor_leads_somewhere_in_a_site_with_every_kind_of_run() {
     let all = stored_runs();
     let mut by_kind = BTreeMap::new();
     for path in &all {

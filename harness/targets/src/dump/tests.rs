@@ -57,7 +57,8 @@ async fn loaded(ending: &str, dump: &[u8]) -> Result<String> {
 }
 
 #[tokio::test]
-async fn dumps_load_as_people_save_them_and_reach_nothing_but_their_database() {
+#[ignore = "needs a database; .ci/acceptance runs it"]
+async fn with_database_dumps_load_as_people_save_them_and_reach_nothing_but_their_database() {
     if tandem_test_support::mariadb::MariaDb::start().is_none() {
         return;
     }

@@ -24,6 +24,9 @@ const OTHER_RULE: &str = "its rule uses a tag, or has an unknown type: publish i
 const NO_GRAYS: &str =
     "the source does not return the history or the releases of this configuration: check them on the source";
 
+const NOT_FROM_RNACOS: &str =
+    "If this server is r-nacos, this command cannot copy from it: export archives in its console, and import them";
+
 /// Items that are read together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Unit {
@@ -164,7 +167,10 @@ impl Server {
                 self.get("/v1/cs/configs", &[("tenant", tenant), ("group", group), ("dataId", data_id), selector]).await
             }
         };
-        let formal = read("/v3/admin/cs/config", ("show", "all")).await?;
+        let formal = read("/v3/admin/cs/config", ("show", "all")).await.map_err(|error| match error.downcast() {
+            Ok(Refused(why)) => self.without_details(&why).into(),
+            Err(error) => error,
+        })?;
         let beta = read("/v3/admin/cs/config/beta", ("beta", "true")).await?;
         let mut tags: Vec<_> = text(&formal, &["configTags"]).split(',').map(str::to_owned).collect();
         tags.sort();
@@ -196,6 +202,11 @@ impl Server {
         Ok(items)
     }
 
+    /// The refusal for a configuration whose details cannot be read. Unlike Nacos, r-nacos reports no version.
+    fn without_details(&self, why: &str) -> Refused {
+        Refused(if self.version.is_some() { why.to_owned() } else { format!("{why}. {NOT_FROM_RNACOS}") })
+    }
+
     /// Whether it is an official Nacos with releases by labels, which no API lists.
     pub(super) fn has_unlisted_grays(&self) -> bool {
         !self.is_tandem && self.version >= Some(Version::V3_2)
@@ -222,7 +233,8 @@ impl Server {
         }
         // A server that returns the bare content may return any JSON.
         if !found["dataId"].is_string() || !found["content"].is_string() {
-            return Err(Refused(format!("{} does not return the details of a configuration", self.remote.base)));
+            let why = format!("{} does not return the details of a configuration", self.remote.base);
+            return Err(self.without_details(&why));
         }
         let [content, data_key, sum] = ["content", "encryptedDataKey", "md5"].map(|name| text(found, &[name]));
         // A plugin at the server has replaced the stored content, of which the sum is.

@@ -10,7 +10,7 @@
 use anyhow::Context as _;
 
 use super::item::{ByName, Item, Kind};
-use super::read::{Unit, lasting};
+use super::read::{Unit, lasting, named};
 use super::record::Recorded;
 use super::server::Refused;
 use super::{Finding, Migration, Pass, State};
@@ -29,10 +29,11 @@ struct Circumstances {
 
 /// The finding for a whole unit.
 fn failure(unit: &Unit, why: &str) -> Vec<Finding> {
+    let joined = |[namespace, group, name]: &[String; 3]| format!("{}/{group}/{name}", named(namespace));
     let (kind, names) = match unit {
         Unit::Namespace(id) => (Kind::Namespace, id.clone()),
-        Unit::Config(names) => (Kind::Config, names.join("/")),
-        Unit::Service(names) => (Kind::Service, names.join("/")),
+        Unit::Config(names) => (Kind::Config, joined(names)),
+        Unit::Service(names) => (Kind::Service, joined(names)),
     };
     vec![(kind, State::Failed, format!("{} {names:?}: {why}", kind.name()))]
 }

@@ -240,6 +240,15 @@ pub struct Compat {
 }
 
 impl Compat {
+    /// How a node responds without any setting.
+    pub const DEFAULT: Compat = Compat {
+        version: Version::DEFAULT,
+        is_stated: false,
+        member_of: None,
+        retired: Vec::new(),
+        metadata_max: Some(METADATA_CHARS),
+    };
+
     /// The rules of Nacos 1.4, which has no switches for them.
     pub const OF_1_4: Compat =
         Compat { version: Version::V1, is_stated: false, member_of: None, retired: Vec::new(), metadata_max: None };

@@ -321,7 +321,7 @@ pub fn sync_backlog(peer: &str, services: usize, oldest: Duration) {
     gauge!(SYNC_LAG, "peer" => peer.to_owned()).set(oldest);
 }
 
-/// Unacknowledged changes of a peer, for the status page.
+/// Unacknowledged changes of a peer, for the console.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Backlog {
     /// Number of services with changes that the peer has not acknowledged.
@@ -332,8 +332,8 @@ pub struct Backlog {
     pub failures: u64,
 }
 
-/// The backlog of every peer that was sent anything, by address. It is read from the exposed metrics, so the status
-/// page and dashboards always agree. Empty if [`start`] was not called.
+/// The backlog of every peer that was sent anything, by address. It is read from the exposed metrics, so the console
+/// and dashboards always agree. Empty if [`start`] was not called.
 pub fn backlogs() -> BTreeMap<String, Backlog> {
     let exposed = HANDLE.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default();
     backlogs_of(&exposed)

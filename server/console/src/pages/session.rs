@@ -105,8 +105,7 @@ fn cannot_check_logins(visit: &Visit<'_>, cause: Failure) -> Failure {
     )
 }
 
-/// The page of a node that has not read its users. An operator's address also gets the banners about members and alarms, which
-/// the status page shows it without a login as well.
+/// The page of a node that has not read its users. An operator's address also gets the banners about members and alarms.
 pub(crate) fn unavailable(visit: &Visit<'_>, cause: Failure) -> (Reply, Option<Failure>) {
     let banners = visit.request.is_operator.then(|| alarms::banners(visit));
     let page = Reply::Page("unavailable", context! { banners, fields => visit.to_repeat(&[]) });

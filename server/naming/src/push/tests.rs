@@ -1,3 +1,4 @@
+use tandem_common::compat::Compat;
 use tandem_common::limits::Limits;
 use tandem_test_support::wait::{eventually, on_paused_clock};
 use tokio::net::UdpSocket;
@@ -8,7 +9,7 @@ use super::*;
 use crate::model::{Instance, ServiceState};
 
 fn settings() -> Settings {
-    Settings::loopback("/nowhere", 1)
+    Settings { compat: Compat::OF_1_4, ..Settings::loopback("/nowhere", 1) }
 }
 
 struct Fixture {

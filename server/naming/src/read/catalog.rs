@@ -22,14 +22,25 @@ use crate::model::{Cluster, Instance, Service};
 /// Maximum memory of a client's regular expression when it is compiled, bytes. It also limits the time.
 const EXPRESSION_BYTES_MAX: usize = 1 << 20;
 
+/// The fields that a version of Nacos shows of a service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fields {
+    /// Those of Nacos 1.4.
+    OfNacos14,
+    /// Nacos 2.x adds the context of a selector, and shows the real port of a health check.
+    OfNacos2,
+    /// Nacos 3.1 has renamed a field of clusters, so both names are shown.
+    WithNewNames,
+}
+
 /// `GET service`.
-pub fn service_detail(service: &Service, secrets: Secrets) -> Vec<u8> {
-    jackson::to_vec(&ServiceDetail::of(service.id(), &service.read(), secrets))
+pub fn service_detail(service: &Service, secrets: Secrets, fields: Fields) -> Vec<u8> {
+    jackson::to_vec(&ServiceDetail::of(service.id(), &service.read(), secrets, fields))
 }
 
 /// `GET catalog/service`.
-pub fn catalog_service(service: &Service, secrets: Secrets) -> Vec<u8> {
-    jackson::to_vec(&CatalogService::of(service.id(), &service.read(), secrets))
+pub fn catalog_service(service: &Service, secrets: Secrets, fields: Fields) -> Vec<u8> {
+    jackson::to_vec(&CatalogService::of(service.id(), &service.read(), secrets, fields))
 }
 
 /// Writes a cluster, as `catalog/service` shows it and as the record of a service contains it.

@@ -8,6 +8,7 @@ use smol_str::SmolStr;
 use tandem_java as java;
 use tandem_java::jackson::any_number;
 
+use super::catalog::Fields;
 use super::view::clusters_in_order;
 use crate::expiry::{heart_beat_interval, heart_beat_timeout, ip_delete_timeout};
 use crate::model::health_checker::Secrets;
@@ -22,7 +23,7 @@ pub(super) struct ServiceDetail<'a> {
     #[serde(serialize_with = "any_number")]
     protect_threshold: f32,
     metadata: &'a Metadata,
-    selector: &'a Selector,
+    selector: ShownSelector<'a>,
     group_name: &'a str,
     clusters: Vec<ClusterDetail<'a>>,
 }
@@ -35,8 +36,24 @@ struct ClusterDetail<'a> {
     metadata: &'a Metadata,
 }
 
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ShownSelector<'a> {
+    #[serde(flatten)]
+    selector: &'a Selector,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    context_type: Option<&'static str>,
+}
+
+impl<'a> ShownSelector<'a> {
+    fn of(selector: &'a Selector, fields: Fields) -> Self {
+        let context_type = if *selector == Selector::None { "NONE" } else { "CMDB" };
+        ShownSelector { selector, context_type: (fields != Fields::OfNacos14).then_some(context_type) }
+    }
+}
+
 impl<'a> ServiceDetail<'a> {
-    pub(super) fn of(id: &'a ServiceId, state: &'a ServiceState, secrets: Secrets) -> Self {
+    pub(super) fn of(id: &'a ServiceId, state: &'a ServiceState, secrets: Secrets, fields: Fields) -> Self {
         let detail = |(name, Cluster { health_checker, metadata, .. }): (&'a str, &'a Cluster)| ClusterDetail {
             name,
             health_checker: health_checker.seen(secrets),
@@ -47,7 +64,7 @@ impl<'a> ServiceDetail<'a> {
             namespace_id: &id.namespace,
             protect_threshold: state.protect_threshold,
             metadata: &state.metadata,
-            selector: &state.selector,
+            selector: ShownSelector::of(&state.selector, fields),
             group_name: group_of(&id.name),
             clusters: clusters_in_order(state).into_iter().map(detail).collect(),
         }
@@ -67,16 +84,17 @@ struct ServiceSettings<'a> {
     #[serde(serialize_with = "any_number")]
     protect_threshold: f32,
     group_name: &'a str,
-    selector: &'a Selector,
+    selector: ShownSelector<'a>,
     metadata: &'a Metadata,
 }
 
 impl<'a> CatalogService<'a> {
-    pub(super) fn of(id: &'a ServiceId, state: &'a ServiceState, secrets: Secrets) -> Self {
+    pub(super) fn of(id: &'a ServiceId, state: &'a ServiceState, secrets: Secrets, fields: Fields) -> Self {
         let ServiceDetail { name, protect_threshold, group_name, selector, metadata, .. } =
-            ServiceDetail::of(id, state, secrets);
+            ServiceDetail::of(id, state, secrets, fields);
         let used = state.used_clusters();
-        let cluster = |(name, cluster)| CatalogCluster::of(&id.name, name, cluster, !used.contains(name), secrets);
+        let cluster =
+            |(name, cluster)| CatalogCluster::of(&id.name, name, cluster, !used.contains(name), secrets).with(fields);
         let clusters = clusters_in_order(state).into_iter().map(cluster).collect();
         CatalogService {
             service: ServiceSettings { name, protect_threshold, group_name, selector, metadata },
@@ -92,7 +110,7 @@ pub(super) struct CatalogCluster<'a> {
     name: &'a str,
     health_checker: Cow<'a, HealthChecker>,
     default_port: u16,
-    default_check_port: u16,
+    default_check_port: i32,
     #[serde(rename = "useIPPort4Check")]
     use_instance_port: bool,
     metadata: &'a Metadata,
@@ -101,6 +119,8 @@ pub(super) struct CatalogCluster<'a> {
     empty: bool,
     #[serde(rename = "defIPPort")]
     def_ip_port: i32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    use_ip_port4_check: Option<bool>,
 }
 
 impl<'a> CatalogCluster<'a> {
@@ -123,7 +143,16 @@ impl<'a> CatalogCluster<'a> {
             def_ckport: cluster.check_port,
             empty,
             def_ip_port: cluster.default_port,
+            use_ip_port4_check: None,
         }
+    }
+
+    fn with(mut self, fields: Fields) -> Self {
+        if fields != Fields::OfNacos14 {
+            self.default_check_port = self.def_ckport;
+        }
+        self.use_ip_port4_check = (fields == Fields::WithNewNames).then_some(self.use_instance_port);
+        self
     }
 }
 

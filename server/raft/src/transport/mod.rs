@@ -7,7 +7,6 @@
 //! - [`server`]: the port of this member
 //! - `core_calls`, `cli_calls`: handlers of consensus and administrative calls
 //! - `admission`: access to the port, and connection limits
-//! - [`frame`]: gRPC framing of one message
 //! - `wire`, `convert`: messages, and their conversion to the types of the core
 
 mod admission;

@@ -8,7 +8,7 @@ use super::tab::{DESKTOP, PHONE, Tab};
 use crate::ai::{entry, release, serve};
 use crate::clients::{Api, Sdk, closed_node, encoded};
 use crate::library;
-use crate::node::{KEY, Node, start_cluster};
+use crate::node::{AS_1_4, KEY, Node, start_cluster};
 
 /// Leaves an attribute, a text area and a title, and fits the 50 characters of a user's name.
 const MARKUP: &str = "\"'></textarea></title><u><script>x=1</script>";
@@ -126,7 +126,8 @@ fn pages() -> Vec<(&'static str, String, bool)> {
 
 #[test]
 fn markup_stays_text_on_every_page() {
-    let node = closed_node(&["-Dtandem.auth.password=secret"]);
+    // Later versions refuse most markup in names.
+    let node = closed_node(&["-Dtandem.auth.password=secret", AS_1_4]);
     let Some(mut tab) = Tab::open(&node) else { return };
     let api = Api::log_in(&node, "nacos", "secret");
     let _sdk = fill(&api, MARKUP, &format!("# {MARKUP} 20\n"));

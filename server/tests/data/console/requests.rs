@@ -7,7 +7,7 @@ use zip::CompressionMethod;
 use zip::write::{SimpleFileOptions, ZipWriter};
 
 use crate::clients::{Api, closed_node};
-use crate::node::{FORM, Node, standalone_with, text};
+use crate::node::{FORM, Node, standalone_as_1_4, standalone_with, text};
 
 /// Parameters by which every page and action finds the data in the namespace `own`.
 const OWN: &str = "ns=own&group=DEFAULT_GROUP&dataId=d&service=DEFAULT_GROUP@@s&version=1&from=1";
@@ -134,12 +134,12 @@ fn a_console_that_cannot_work_is_replaced_and_one_property_switches_it_off() {
     for (path, warning) in
         [(later.path().to_owned(), "needs tandem.compat=2.3"), (later.path().join("absent.jar"), "cannot read")]
     {
-        let node = standalone_with(vec![format!("-Dtandem.console={}", text(&path))]);
+        let node = standalone_as_1_4(&[format!("-Dtandem.console={}", text(&path))]);
         assert!(node.log().lines().any(|line| line.contains("WARN") && line.contains(warning)), "{}", node.log());
         assert!(node.get("/").1.contains("console.css"));
     }
     let node = standalone_with(vec!["-Dtandem.console.enabled=false".to_owned()]);
-    assert!(node.get("/").1.contains("Read only"));
+    assert_eq!(node.get("/").0, 404);
     assert!(tandem_console::routes().all(|(method, path)| node.send(&format!("{method} {path}"), "").0 == 404));
 }
 

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::tab::Tab;
 use crate::clients::{Api, Sdk, closed_node};
+use crate::node::AS_1_4;
 
 #[test]
 fn a_service_is_created_checked_described_emptied_and_deleted() {
@@ -56,7 +57,7 @@ fn a_service_is_created_checked_described_emptied_and_deleted() {
 
 #[test]
 fn metadata_is_replaced_in_a_record_and_laid_over_a_registration() {
-    let node = closed_node(&["-Dtandem.auth.password=secret"]);
+    let node = closed_node(&["-Dtandem.auth.password=secret", AS_1_4]);
     let Some(mut tab) = Tab::open(&node) else { return };
     let api = Api::log_in(&node, "nacos", "secret");
     let metadata = |service| {

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::tab::Tab;
 use crate::clients::{Api, PASSWORD, closed_node, closing};
 use crate::kinds::Kind;
-use crate::node::{Node, start_cluster};
+use crate::node::{Node, start_cluster, text, tool};
 
 #[test]
 fn a_stored_page_runs_no_script_in_the_browser_of_an_administrator() {
@@ -119,7 +119,8 @@ fn a_member_that_restarts_without_a_quorum_says_why_it_has_no_console() {
     nodes[0].start().until("it names the reason", |node| node.get("/console/cluster").1.contains("has no quorum"));
     tab.go("cluster").shows("#error", "cannot check logins").lacks("#login").keep_picture("unavailable");
     tab.press("#lang").shows("#error", "未达到法定人数").keep_picture("unavailable-zh").press("#lang");
-    tab.press("#status").shows("body", &format!("127.0.0.1:{}", nodes[2].port));
+    let (_, status) = tool(&["status", "--home", text(nodes[0].home.path())], &[]);
+    assert!(status.contains(&format!("127.0.0.1:{}", nodes[2].port)), "{status}");
 
     tab.go("cluster");
     nodes[1].start();

@@ -5,7 +5,7 @@ use tandem_http_api::routes;
 
 use super::{KINDS, data, draft, named, release, served};
 use crate::clients::{Api, PASSWORD, Sdk, closed_node, encoded};
-use crate::node::{Node, tool};
+use crate::node::{AS_1_4, Node, tool};
 
 const SECRET: &str = "s3cret-recipe";
 /// The default of Nacos 3.1: operators must log in, and clients need not.
@@ -171,7 +171,7 @@ fn only_administrators_reach_the_configurations_of_an_entry() {
 
 #[test]
 fn a_client_without_a_login_gets_only_public_entries() {
-    let node = closed_node(&ONLY_OPERATORS);
+    let node = closed_node(&[&ONLY_OPERATORS[..], &[AS_1_4]].concat());
     let admin = Api::admin(&node);
     let ann = admin.add_user("ann", &["public:*:*"]);
     let stranger = Api { node: &node, token: String::new() };

@@ -2,6 +2,7 @@
 //! compat/spec/membership.md §6.1).
 
 use tandem_cluster::members::Members;
+use tandem_common::compat::Compat;
 use tandem_common::peers::PeerError;
 use tandem_common::peers::client::PeerClient;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -67,7 +68,8 @@ fn sorted(head: &str) -> Vec<String> {
 
 /// The client of 127.0.0.1:9201, which has `peer` in its member list.
 fn client_of(peer: &str, identity: Option<&(String, String)>) -> PeerClient {
-    let members = Members::new(&Settings { standalone: false, ..Settings::loopback("/nowhere", 9201) });
+    let members =
+        Members::new(&Settings { standalone: false, compat: Compat::OF_1_4, ..Settings::loopback("/nowhere", 9201) });
     members.replace(&[Entry { host: "127.0.0.1".to_owned(), port: peer.rsplit_once(':').unwrap().1.parse().unwrap() }]);
     PeerClient::new("127.0.0.1:9201", Box::new(move |address| members.is_member(address)), "/nacos", identity)
 }

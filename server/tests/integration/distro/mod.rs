@@ -7,6 +7,7 @@ use std::time::Duration;
 use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::member::Member;
 use tandem_common::clock::now_ms;
+use tandem_common::compat::Compat;
 use tandem_http_api::server;
 use tandem_naming::changes::Change;
 use tandem_naming::model::{Instance, ServiceId, ServiceState};
@@ -80,7 +81,8 @@ impl Cluster {
     /// A node that responds to members, and has not begun to load.
     fn listen(&self, listener: TcpListener) -> Running {
         let port = listener.local_addr().unwrap().port();
-        let mut settings = Settings { standalone: false, ..Settings::loopback("/nowhere", port) };
+        let mut settings =
+            Settings { standalone: false, compat: Compat::OF_1_4, ..Settings::loopback("/nowhere", port) };
         settings.distro.peer_stream =
             self.addresses.iter().position(|one| one.port() == port).is_none_or(|index| self.stream[index]);
         let node = Node::new(settings);

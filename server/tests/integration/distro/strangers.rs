@@ -4,8 +4,9 @@
 use std::net::IpAddr;
 
 use tandem_cluster::member::MemberState;
-use tandem_http_api::pipeline;
-use tandem_http_api::routes::{self, Caller, Router};
+use tandem_common::compat::Compat;
+use tandem_http_api::route::{Caller, Router};
+use tandem_http_api::{pipeline, routes};
 use tandem_http_server::connection::head::Head;
 use tandem_settings::trusted::Trusted;
 
@@ -150,7 +151,8 @@ fn every_route_that_changes_something_names_its_callers() {
 async fn operators_call_from_a_member_or_with_the_identity() {
     let home = tempfile::tempdir().unwrap();
     let node = |change: &dyn Fn(&mut Settings)| {
-        let mut settings = Settings { standalone: false, ..Settings::loopback(home.path(), 9201) };
+        let mut settings =
+            Settings { standalone: false, compat: Compat::OF_1_4, ..Settings::loopback(home.path(), 9201) };
         change(&mut settings);
         let node = Node::new(settings);
         node.members.replace(&["127.0.0.1", "192.0.2.1"].map(|host| Entry { host: host.to_owned(), port: 9201 }));

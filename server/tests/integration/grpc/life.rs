@@ -80,7 +80,7 @@ async fn times_of_heartbeats_do_not_apply_to_connected_clients() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_instance_stays_as_long_as_one_connection_holds_it() {
-    let server = server(|_| {}).await;
+    let server = server(crate::wire::as_1_4).await;
     let before = Client::start(port(&server)).await;
     before.done("InstanceRequest", registration("moved", 1)).await;
     // The same client, which lost its connection without the server's knowing.

@@ -28,7 +28,7 @@ async fn server(change: impl FnOnce(&mut Settings)) -> Server {
     let server = Server::with(change).await;
     let port = server.node.settings.grpc_port().unwrap();
     let listener = tokio::net::TcpListener::bind(("127.0.0.1", port)).await.unwrap();
-    let tls = server.node.settings.tls.as_ref().map(|settings| grpc::tls::Tls::load(settings).unwrap());
+    let tls = server.node.settings.tls.as_ref().map(|settings| tandem_node::tls::grpc::Tls::load(settings).unwrap());
     tokio::spawn(grpc::server::serve(listener, tls, std::sync::Arc::clone(&server.node), std::future::pending()));
     server
 }

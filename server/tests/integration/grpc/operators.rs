@@ -95,7 +95,7 @@ async fn a_stop_hook_that_comes_too_late_registers_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_batch_without_instances_changes_all_of_later_clients() {
-    let server = server(|_| {}).await;
+    let server = server(crate::wire::as_1_4).await;
     let client = Client::start(port(&server)).await;
     client.done("InstanceRequest", registration("shop", 1)).await;
     server.ask("POST /nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.9&port=2").await;

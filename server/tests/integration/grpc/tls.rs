@@ -29,7 +29,12 @@ async fn is_served(port: u16) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_with_and_without_tls_find_each_other() {
-    let server = server(|settings| settings.tls = Some(usual())).await;
+    let server = server(|settings| {
+        settings.tls = Some(usual());
+        // Later versions limit the size of metadata.
+        crate::wire::as_1_4(settings);
+    })
+    .await;
     let mut encrypted = Client::start(tunnel(port(&server), Some("h2"), None).await).await;
     encrypted.done("SubscribeServiceRequest", subscription("shop")).await;
     let plain = Client::start(port(&server)).await;

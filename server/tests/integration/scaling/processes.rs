@@ -251,7 +251,8 @@ fn a_removed_own_member_returns() {
 }
 
 #[test]
-fn a_removed_member_from_nacos_2_returns() {
+#[ignore = "needs a database; .ci/acceptance runs it"]
+fn with_database_a_removed_member_from_nacos_2_returns() {
     let Some(kind) = Kind::nacos2() else { return };
     a_member_that_was_removed_while_it_was_away_returns_with_its_disk(kind);
 }

@@ -15,6 +15,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tandem_common::peers::transport::{AnswerBody, Call, PeerError};
 use tandem_common::simulation::{self, Answer, Process, Scheduler, elapsed_ms};
+use tandem_http_api::route::Router;
 use tandem_http_api::{pipeline, routes};
 use tandem_http_server::connection::head::Head;
 use tandem_http_server::response::Response;
@@ -43,7 +44,7 @@ pub(super) struct Host {
 /// The network of one world.
 pub(super) struct Network {
     plan: Plan,
-    router: routes::Router,
+    router: Router,
     pub(super) checks: Checks,
     pub(super) scheduler: Arc<Scheduler>,
     state: Mutex<State>,
@@ -87,7 +88,7 @@ enum Fate {
 impl Network {
     pub(super) fn new(plan: Plan, seed: u64, keeps_log: bool) -> Arc<Self> {
         Arc::new(Network {
-            router: routes::Router::new(routes::all()),
+            router: Router::new(routes::all()),
             checks: Checks::new(&plan),
             scheduler: Arc::new(Scheduler::new(seed)),
             plan,

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use tandem_common::compat::Compat;
 use tandem_common::limits::Limits;
 use tandem_http_api::server;
 use tandem_node::Node;
@@ -55,7 +56,12 @@ impl Server {
         Self::changed(true, change).await
     }
 
-    async fn changed(standalone: bool, change: impl FnOnce(&mut Settings)) -> Self {
+    /// A node alone that responds as Nacos 1.4.
+    pub async fn of_1_4() -> Self {
+        Self::with(as_1_4).await
+    }
+
+    pub async fn changed(standalone: bool, change: impl FnOnce(&mut Settings)) -> Self {
         let listener = async_listener();
         let port = listener.local_addr().unwrap().port();
         let home = tempfile::tempdir().unwrap();
@@ -101,6 +107,11 @@ impl Server {
         stream.write_all(request.as_bytes()).await.unwrap();
         read(&mut stream).await
     }
+}
+
+/// Makes a node respond as Nacos 1.4.
+pub fn as_1_4(settings: &mut Settings) {
+    settings.compat = Compat::OF_1_4;
 }
 
 /// Reads one answer by its framing.

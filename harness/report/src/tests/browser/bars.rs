@@ -12,7 +12,8 @@ const ROWS: &str = "Array.from(document.querySelectorAll('#figures tbody tr'))
         [bar.parentNode.textContent, bar.getBoundingClientRect().width, getComputedStyle(bar).backgroundColor]))";
 
 #[test]
-fn the_larger_number_has_the_longer_bar() {
+#[ignore = "needs a browser; .ci/acceptance runs it"]
+fn with_browser_the_larger_number_has_the_longer_bar() {
     let Some(mut browser) = Browser::start_or_skip() else { return };
     let folder = tempfile::tempdir().unwrap();
     let page = crate::render(&released("7834b002-20270109-030712-load"), None, folder.path()).unwrap().html;

@@ -19,7 +19,8 @@ const CASES: &str =
     "Array.from(document.querySelectorAll('.cases tbody tr:not([hidden])'), row => row.cells[0].textContent)";
 
 #[test]
-fn pages_work_in_a_browser() {
+#[ignore = "needs a browser; .ci/acceptance runs it"]
+fn with_browser_pages_work_in_a_browser() {
     let Some(mut browser) = Browser::start_or_skip() else { return };
     let (site, real) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     crate::publish(&[sample()], site.path()).unwrap();
