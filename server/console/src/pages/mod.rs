@@ -162,8 +162,9 @@ pub(crate) async fn show(visit: &Visit<'_>) -> Outcome {
 pub(crate) async fn act(visit: &Visit<'_>) -> Outcome {
     match (visit.request.path.trim_start_matches(HOME), visit.raw("do")) {
         ("password", "change") => session::change_password(visit).await,
-        ("configs", "delete") => configs::delete(visit).await,
-        ("configs", "export") => transfer::export(visit).await,
+        // The first page is the list of configurations too.
+        ("configs" | "", "delete") => configs::delete(visit).await,
+        ("configs" | "", "export") => transfer::export(visit).await,
         ("config", "delete") => config::delete(visit).await,
         ("config", "stop-beta") => gray::stop_beta(visit).await,
         ("config", "stop-gray") => gray::stop(visit).await,

@@ -153,3 +153,19 @@ fn links_follow_the_prefix_of_a_proxy() {
         assert!(page.contains(&format!(r#"<base href="{path}/console/">"#)), "{prefix}: {page:.600}");
     }
 }
+
+#[test]
+fn the_list_on_the_first_page_exports_and_deletes() {
+    let node = crate::node::standalone();
+    assert_eq!(node.send("POST /v1/cs/configs", "dataId=d&group=G&content=x").0, 200);
+    let page = node.get("/console/").1;
+    let pick = page.split('"').find(|word| word.starts_with("pick.")).unwrap();
+
+    let (status, archive) = node.call("POST /console/", FORM, b"do=export");
+    assert_eq!(status, 200, "{}", String::from_utf8_lossy(&archive));
+    assert_eq!(tandem_config::archive::read(&archive).unwrap()[0].data_id, "d");
+
+    let pick: String = url::form_urlencoded::byte_serialize(pick.as_bytes()).collect();
+    node.send("POST /console/", &format!("do=delete&confirmed=yes&{pick}=on"));
+    assert_eq!(node.get("/v1/cs/configs?dataId=d&group=G").0, 404);
+}
