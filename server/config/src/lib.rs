@@ -32,7 +32,7 @@ pub mod notices;
 mod pages;
 pub mod permitted;
 pub mod poll_time;
-mod polls;
+pub mod polls;
 pub mod probe;
 pub mod publish;
 mod quoted;

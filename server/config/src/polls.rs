@@ -33,8 +33,18 @@ struct Held {
     by_key: HashMap<ConfigKey, Vec<u64>>,
 }
 
+/// How a client waits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    /// With a long poll.
+    Http,
+    /// On its connection.
+    Grpc,
+}
+
 #[derive(Debug)]
 struct Poll {
+    protocol: Protocol,
     address: Box<str>,
     labels: Labels,
     keys: Box<[(ConfigKey, Arc<str>)]>,
@@ -47,6 +57,7 @@ struct Poll {
 pub struct Waiting {
     polls: Arc<Polls>,
     id: u64,
+    protocol: Protocol,
     changed: oneshot::Receiver<ConfigKey>,
 }
 
@@ -59,7 +70,9 @@ impl Waiting {
     /// Registers the poll again under its number, after [`Waiting::changed`] has returned. Returns false when polls take all
     /// the memory there is for them.
     pub fn renew(&mut self, probe: &Probe, address: &str, labels: &Labels, asker: Asker) -> bool {
-        let Some(changed) = self.polls.hold(self.id, probe, address, labels, asker) else { return false };
+        let Some(changed) = self.polls.hold(self.id, self.protocol, probe, address, labels, asker) else {
+            return false;
+        };
         self.changed = changed;
         true
     }
@@ -104,15 +117,23 @@ impl Polls {
     }
 
     /// Registers a poll. `None` when polls take all the memory there is for them.
-    pub fn wait(self: &Arc<Self>, probe: &Probe, address: &str, labels: &Labels, asker: Asker) -> Option<Waiting> {
+    pub fn wait(
+        self: &Arc<Self>,
+        protocol: Protocol,
+        probe: &Probe,
+        address: &str,
+        labels: &Labels,
+        asker: Asker,
+    ) -> Option<Waiting> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let changed = self.hold(id, probe, address, labels, asker)?;
-        Some(Waiting { polls: Arc::clone(self), id, changed })
+        let changed = self.hold(id, protocol, probe, address, labels, asker)?;
+        Some(Waiting { polls: Arc::clone(self), id, protocol, changed })
     }
 
     fn hold(
         &self,
         id: u64,
+        protocol: Protocol,
         probe: &Probe,
         address: &str,
         labels: &Labels,
@@ -130,7 +151,7 @@ impl Polls {
             keys.push((key, Arc::clone(md5)));
         }
         let (address, labels) = (address.into(), labels.clone());
-        held.polls.insert(id, Poll { address, labels, keys: keys.into(), answer, _memory: memory });
+        held.polls.insert(id, Poll { protocol, address, labels, keys: keys.into(), answer, _memory: memory });
         Some(changed)
     }
 
@@ -191,9 +212,11 @@ impl Polls {
         polls.filter_map(client).collect()
     }
 
-    /// The addresses of all clients that wait.
-    pub fn clients(&self) -> Vec<String> {
-        self.held.lock().polls.values().map(|poll| poll.address.to_string()).collect()
+    /// The addresses of the clients that wait with a long poll.
+    pub fn http_clients(&self) -> Vec<String> {
+        let held = self.held.lock();
+        let long_polls = held.polls.values().filter(|poll| poll.protocol == Protocol::Http);
+        long_polls.map(|poll| poll.address.to_string()).collect()
     }
 
     /// The configurations that a client waits for, with the MD5 that it has.
@@ -228,10 +251,18 @@ mod tests {
     }
 
     #[test]
+    fn a_listener_on_a_connection_is_no_http_client() {
+        let polls = polls(1 << 20);
+        let _http = polls.wait(Protocol::Http, &probe(&["a"]), "1.1.1.1", &Labels::default(), ASKER).unwrap();
+        let _grpc = polls.wait(Protocol::Grpc, &probe(&["a"]), "2.2.2.2", &Labels::default(), ASKER).unwrap();
+        assert_eq!(polls.http_clients(), ["1.1.1.1"]);
+    }
+
+    #[test]
     fn only_those_concerned_are_woken() {
         let polls = polls(1 << 20);
-        let mut one = polls.wait(&probe(&["a", "b"]), "1.1.1.1", &Labels::default(), ASKER).unwrap();
-        let mut other = polls.wait(&probe(&["b"]), "2.2.2.2", &Labels::default(), ASKER).unwrap();
+        let mut one = polls.wait(Protocol::Http, &probe(&["a", "b"]), "1.1.1.1", &Labels::default(), ASKER).unwrap();
+        let mut other = polls.wait(Protocol::Http, &probe(&["b"]), "2.2.2.2", &Labels::default(), ASKER).unwrap();
         polls.wake(&key("c"), &Concerned::All);
         polls.wake(&key("b"), &Concerned::Addresses(vec!["2.2.2.2".to_owned()]));
         assert_eq!((one.changed().now_or_never(), other.changed().now_or_never()), (None, Some(key("b"))));
@@ -246,10 +277,10 @@ mod tests {
     fn a_client_that_leaves_takes_nothing_with_it() {
         let polls = polls(4 * POLL_BYTES);
         let waiting: Vec<_> =
-            std::iter::from_fn(|| polls.wait(&probe(&["a"]), "x", &Labels::default(), ASKER)).collect();
+            std::iter::from_fn(|| polls.wait(Protocol::Http, &probe(&["a"]), "x", &Labels::default(), ASKER)).collect();
         assert_eq!((waiting.len(), polls.len()), (2, 2), "one address gets three quarters");
         drop(waiting);
         assert!(polls.is_empty() && polls.held.lock().by_key.is_empty());
-        assert!(polls.wait(&probe(&["a"]), "x", &Labels::default(), ASKER).is_some());
+        assert!(polls.wait(Protocol::Http, &probe(&["a"]), "x", &Labels::default(), ASKER).is_some());
     }
 }

@@ -9,6 +9,7 @@ use tandem_common::clock::now_ms;
 use tandem_common::tasks;
 use tandem_config::key::ConfigKey;
 use tandem_config::notices::Kind;
+use tandem_config::polls::Protocol;
 use tandem_config::probe::Probe;
 use tandem_config::publish::Publication;
 use tandem_config::releases::Reader;
@@ -273,7 +274,7 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
         let probe = Probe::from([(key, context.md5.as_str().into())]);
         // The wait begins before the sums are compared, so that no change falls between the two.
         let address = request.about.address.clone();
-        let Some(waiting) = configs.polls.wait(&probe, &address, &labels, client.asker) else {
+        let Some(waiting) = configs.polls.wait(Protocol::Grpc, &probe, &address, &labels, client.asker) else {
             return Err(Refusal::answer(SERVER_ERROR, "too many listeners are waiting"));
         };
         if !configs.outdated(&probe, &address, &labels).is_empty() {

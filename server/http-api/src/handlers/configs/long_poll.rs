@@ -9,6 +9,7 @@ use tandem_config::Configs;
 use tandem_config::key::ConfigKey;
 use tandem_config::labels::Labels;
 use tandem_config::poll_time::{self, Hold};
+use tandem_config::polls::Protocol;
 use tandem_config::probe::{self, Probe};
 use tandem_http_server::response::{JSON, Response};
 use tandem_java as java;
@@ -37,7 +38,7 @@ pub(crate) async fn listen(call: ConfigCall<'_>) -> Outcome<Response> {
     let asker = Asker { address: request.peer.ip(), is_member: false };
     let wait = |probe: &Probe| {
         let full = || ApiError { status: 503, causes: vec!["too many listeners are waiting".to_owned()] };
-        configs.polls.wait(probe, &address, &labels, asker).ok_or_else(full)
+        configs.polls.wait(Protocol::Http, probe, &address, &labels, asker).ok_or_else(full)
     };
     match poll_time::hold(&configs.cache, client_ms) {
         Hold::Fixed(time) => {

@@ -64,7 +64,7 @@ fn all_clients(node: &Node) -> BTreeSet<Client> {
     }
     let subscribers = node.subscribers.all().into_iter().filter(|subscriber| subscriber.connection.is_none());
     clients.extend(subscribers.map(|it| by_http(it.address.ip().to_canonical().to_string(), "subscribes")));
-    let listeners = node.configs.get().into_iter().flat_map(|configs| configs.polls.clients());
+    let listeners = node.configs.get().into_iter().flat_map(|configs| configs.polls.http_clients());
     clients.extend(listeners.map(|address| by_http(address, "waits for configurations")));
     clients
 }
