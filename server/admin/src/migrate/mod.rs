@@ -159,7 +159,7 @@ impl Migration {
         }
         let users = self.source.users().await.map_or(String::new(), |users| format!(" {users:?}"));
         println!("\nThis command cannot copy the following, because Nacos has no API for them:");
-        println!("  the users{users} with their roles and permissions: create them again");
+        println!("  the users{users} with their roles and permissions: create those that the target lacks");
         println!(
             "  the history, tag releases, capacities, and namespaces that the source does not list (see --namespace)"
         );
