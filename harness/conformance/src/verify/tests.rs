@@ -94,3 +94,12 @@ async fn r_nacos_is_asked_for_unhealthy_instances_and_hides_its_users() {
     assert!(reader.service(&key("shop")).await.unwrap().values.values().any(|it| it.contains("unhealthy")));
     assert!(reader.users().await.unwrap_err().is::<super::Hidden>());
 }
+
+#[tokio::test]
+async fn a_node_that_refuses_connections_is_not_taken_for_r_nacos() {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let node = remote_node(&format!("http://{}", socket.local_addr().unwrap())).unwrap();
+    let reader = Reader::connect(0, node, false, tokio::sync::mpsc::channel(1).0).await;
+    assert!(!reader.users().await.unwrap_err().is::<super::Hidden>());
+}

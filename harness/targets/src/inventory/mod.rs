@@ -284,6 +284,10 @@ impl Inventory {
 
     /// Fails for a part that r-nacos does not show.
     pub fn shows_administration(&self) -> Result<()> {
+        // A node that has never responded has no version either, but it may be any product.
+        if let Some(reason) = self.lost() {
+            bail!(reason);
+        }
         let reason = "a server that reports no version, such as r-nacos, has no API for them";
         ensure!(self.dialect != Dialect::Basic, Hidden(reason));
         Ok(())
