@@ -13,6 +13,12 @@ use super::sdk::Sdk;
 /// Maximum length of a value in a reason, in characters.
 const VALUE_CHARS: usize = 120;
 
+/// The step that registers large metadata.
+const LARGE: &str = "large";
+
+/// The words with which Nacos rejects large metadata by default, from version 2.3 on.
+const METADATA_LIMIT: &str = "the param length should not exceed 1024";
+
 /// A run of a program.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Ran {
@@ -176,6 +182,9 @@ fn reported(visit: &Visit, reference: Option<&Line>, line: &Line) -> (Outcome, S
         (true, _, _) => pass(),
         (false, Some(false), None) if !visit.is_reference => {
             (Outcome::Skip, format!("fails on Nacos too: {}", cut(&line.detail)))
+        }
+        (false, None, _) if !visit.is_reference && line.step == LARGE && line.detail.contains(METADATA_LIMIT) => {
+            (Outcome::Skip, "the server rejects metadata above 1,024 characters, as Nacos does from 2.3 on".to_owned())
         }
         (false, _, _) => {
             let saw = if line.saw.is_null() { String::new() } else { format!("; saw {}", cut(&line.saw.to_string())) };

@@ -167,7 +167,8 @@ impl Stage<'_> {
         }
         let mut options = LaunchOptions { quick_java: true, ..self.session.launch.clone() };
         if self.session.with_logins {
-            options.properties.extend(logins::properties());
+            options.properties.extend(logins::properties().chain(logins::later_properties()));
+            options.authenticate();
         }
         let _database = match needs_database(target, &options) && MariaDb::is_installed() {
             true => Some(MariaDb::start_for(&mut options).await?),

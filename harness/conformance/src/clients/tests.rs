@@ -154,3 +154,15 @@ fn programs_report_every_step_and_pin_what_they_name() {
         assert!(!text.contains("\"resolved\""), "{sdk} names a registry");
     }
 }
+
+#[test]
+fn the_default_limit_on_metadata_fails_a_server_only_beside_a_nacos_without_it() {
+    let refused = |detail: &str| {
+        let refusal = json!({"step": "large", "ok": false, "detail": detail}).to_string();
+        visit("tandem", &format!("{refusal}\n{}", good()))
+    };
+    let limited = refused("Param 'Metadata' is illegal, the param length should not exceed 1024.");
+    assert_eq!(step(std::slice::from_ref(&limited), "tandem", "large").outcome, Outcome::Skip);
+    assert_eq!(step(&[limited, visit("nacos@1.4.1", &good())], "tandem", "large").outcome, Outcome::Fail);
+    assert_eq!(step(&[refused("connection reset")], "tandem", "large").outcome, Outcome::Fail);
+}
