@@ -130,25 +130,29 @@ impl Dice {
         let api = self.pick(&["v1", "v2"]);
         let (ip, cluster) = (self.pick(&IPS), self.pick(&CLUSTERS));
         let mut instance = vec![("ip", ip.to_owned()), ("port", "80".to_owned()), ("clusterName", cluster.to_owned())];
-        let changes = [
+        // Nacos resets the fields that a change omits, and Tandem keeps them (B52). Every change therefore has all fields.
+        instance.extend([
             ("enabled", self.0.random_bool(0.6).to_string()),
             ("weight", self.pick(&WEIGHTS).to_string()),
             ("metadata", self.metadata().to_string()),
-        ];
+        ]);
         match self.0.random_range(0..20) {
             which @ 0..11 => {
                 let method = if which < 7 { "PUT" } else { "PATCH" };
-                // A patch by `/v2` needs all parameters, and has another name for that of the cluster.
+                // A patch by `/v2` has another name for the parameter of the cluster.
                 let is_special = (method, api) == ("PATCH", "v2");
-                instance.extend(changes.into_iter().filter(|_| is_special || self.0.random()));
                 instance.extend(is_special.then(|| ("cluster", cluster.to_owned())));
                 http(method, &format!("{api}/ns/instance"), &instance)
             }
             11..15 => {
                 let chosen = json!([{"ip": ip, "port": 80, "clusterName": cluster, "ephemeral": true}]);
-                let mut params = vec![("metadata", self.metadata().to_string())];
-                params.extend(self.0.random_bool(0.5).then(|| ("instances", chosen.to_string())));
-                http(self.pick(&["PUT", "PUT", "DELETE"]), &format!("{api}/ns/instance/metadata/batch"), &params)
+                let params = [("metadata", self.metadata().to_string()), ("instances", chosen.to_string())];
+                // A batch has only metadata. Nacos keeps the other fields if an operator has set them before.
+                [
+                    http("PUT", &format!("{api}/ns/instance"), &instance),
+                    http(self.pick(&["PUT", "PUT", "DELETE"]), &format!("{api}/ns/instance/metadata/batch"), &params),
+                ]
+                .concat()
             }
             15..17 => {
                 let threshold = [("protectThreshold", self.pick(&[0.0, 0.5, 1.0]).to_string())];
