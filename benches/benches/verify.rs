@@ -1,5 +1,5 @@
-//! `tandem verify` at full rate, at three nodes with 20,000 configurations (250 MiB) and 100,000 instances, beside a tenth of that
-//! (docs/verify.md). It fails if the larger comparison takes more than 2 minutes, 200 MiB, or 12 times as long.
+//! `tandem verify` at full rate, at three nodes with 20,000 configurations (250 MiB) and 100,000 instances, beside 40 % of that
+//! (docs/verify.md). It fails if the larger comparison takes more than 2 minutes, 200 MiB, or 3 times as long.
 //!
 //! Argument: the path of `tandem-server`, beside which `tandem` must be.
 
@@ -18,11 +18,13 @@ use anyhow::{Result, bail, ensure};
 use self::load::{content, for_each};
 use self::node::{Cost, Node, Server, cpu_time};
 
-/// Numbers of configurations. There are five times as many instances, in services of ten.
-const SIZES: [usize; 2] = [2_000, 20_000];
+/// Numbers of configurations. There are five times as many instances, in services of ten. Both sizes exceed the 64 MiB of
+/// contents that a node caches, because a read from the cache is cheaper than one from the database.
+const SIZES: [usize; 2] = [8_000, 20_000];
 const TIME_MAX: Duration = Duration::from_secs(120);
 const MIB_MAX: u64 = 200;
-const RATIO_MAX: f64 = 12.0;
+/// A fifth above the ratio of the sizes.
+const RATIO_MAX: f64 = 3.0;
 /// The time of one comparison varies by a fifth on a shared host, so the median counts.
 const ROUNDS: usize = 3;
 /// Nodes are at rest when they take less than a tenth of a core for this long.
@@ -82,7 +84,7 @@ fn main() -> Result<()> {
     };
     let (small, large) = (measure(Path::new(&server), SIZES[0])?, measure(Path::new(&server), SIZES[1])?);
     let ratio = large.time.as_secs_f64() / small.time.as_secs_f64();
-    println!("ten times the data takes {ratio:.1} times as long");
+    println!("2.5 times the data takes {ratio:.1} times as long");
     ensure!(large.time <= TIME_MAX && large.peak_mib <= MIB_MAX && ratio <= RATIO_MAX, "that is too costly");
     Ok(())
 }
