@@ -10,6 +10,7 @@
 //!   - `traffic`: requests that the status of the node does not allow; `retired`: endpoints that later versions no longer serve
 //!   - [`guard`], `sites`: callers and their permissions; `stray_parameters`: writes with parameters that their route would ignore
 //!   - `forward`: hands a write to the owner of its service; `console_files`: the static files of the official console
+//!   - `large_reads`: lets clients read all data of a node one at a time
 //! - [`route`]: what a route is; [`routes`]: the table of all routes
 //! - `handlers`: one function for each operation, grouped by subject
 //!   - `call`, `request`, `params`, `json_body`: what a handler reads; `services`: what it may call

@@ -1,5 +1,9 @@
 //! The parts of the Java runtime that are visible in Nacos' messages: string hashes, the order of hash tables, texts of
 //! numbers.
+//!
+//! # Layout
+//! - [`charset`]: the charsets that clients name
+//! - [`jackson`]: JSON as Jackson reads and writes it
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
