@@ -173,6 +173,18 @@ every_crate_has_groups() {
   ! grep -vxFf <(cut -d' ' -f1 .ci/groups.txt) <<<"$crates" && ! grep -vxF "$known" <<<"$named"
 }
 
+# Prints the directories of the crates that a program is built from.
+crates_of() {
+  cargo tree --locked --package "$1" --edges normal,build --prefix none | grep -oP "\(\Q$(pwd -P)\E/\K[^)]+" | sort -u
+}
+
+# Fails if a program imports a crate of the other program, or the helpers for tests.
+programs_are_separate() {
+  local server harness
+  server=$(crates_of tandem-server) && harness=$(crates_of tandem) && [[ -n $server && -n $harness ]] || return
+  ! grep -E '^(harness|shared/test-support)' <<<"$server" && ! grep -E '^(server|shared/test-support)' <<<"$harness"
+}
+
 # Fails for a tracked file above 2 MB, or a tree above 32 MB.
 light_tree() {
   git ls-tree -r --long HEAD | awk '{ sum += $4 } $4 > 2e6 { print $5 " has " $4 " bytes"; large = 1 }
@@ -191,4 +203,4 @@ nothing_left() {
   fi
 }
 export -f every_crate_has_groups install_missing install_built install_promtool light_tree lint_rust lint_scripts lint_javascript lint_python
-export -f lint_compose no_unlinted_language nothing_left
+export -f crates_of lint_compose no_unlinted_language nothing_left programs_are_separate
