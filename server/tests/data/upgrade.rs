@@ -44,7 +44,10 @@ pub(super) fn restart_with(nodes: &mut [Node], program: impl AsRef<Path>) {
 }
 
 fn upgrade(key: &str) {
-    let flags = closing(&[PASSWORD, &format!("-Dnacos.core.auth.default.token.secret.key={key}")]);
+    let mut flags = closing(&[PASSWORD, &format!("-Dnacos.core.auth.default.token.secret.key={key}")]);
+    if key == PUBLIC_KEY {
+        flags.push("-Dtandem.auth.allow=public-key".to_owned());
+    }
     let mut nodes = former_cluster(&flags);
     let (ports, is_done) = (nodes.each_ref().map(|node| node.port), &AtomicBool::new(false));
     let admin = Api::admin(&nodes[0]);
