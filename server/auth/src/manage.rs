@@ -7,7 +7,7 @@ use tandem_common::budget::Asker;
 use tandem_common::telemetry::audit;
 use tandem_database::page::Page;
 use tandem_database::statement::md5;
-use tandem_database::{Database, DatabaseError, Row, Statement, sql};
+use tandem_database::{Database, DatabaseError, Parameter, Row, Statement, sql};
 use tandem_settings::exceptions::Allowance;
 
 use super::accounts::ADMIN;
@@ -191,7 +191,7 @@ impl Auth {
     /// # Errors
     /// When the database does not answer.
     pub async fn users_like(&self, part: &str) -> Result<Vec<Arc<str>>, ManageError> {
-        self.names("SELECT username AS name FROM users WHERE INSTR(username, ?) > 0", part).await
+        self.names_containing("users", "username", part).await
     }
 
     /// Names of roles that contain a text, repeated for each user with the role.
@@ -199,7 +199,7 @@ impl Auth {
     /// # Errors
     /// When the database does not answer.
     pub async fn roles_like(&self, part: &str) -> Result<Vec<Arc<str>>, ManageError> {
-        self.names("SELECT role AS name FROM roles WHERE INSTR(role, ?) > 0", part).await
+        self.names_containing("roles", "role", part).await
     }
 
     /// Adds a user without any role.
@@ -271,8 +271,9 @@ impl Auth {
     /// # Errors
     /// When the database does not answer.
     pub async fn password_version(&self, name: &str) -> Result<String, ManageError> {
-        let salted_hashes = self.names("SELECT password AS name FROM users WHERE username = ?", name).await?;
-        Ok(salted_hashes.first().map(|hash| md5(hash.as_bytes())).unwrap_or_default())
+        let rows = self.database.query(sql("SELECT password FROM users WHERE username = ?").bind(name)).await?;
+        let Some(row) = rows.first() else { return Ok(String::new()) };
+        Ok(md5(row.text("password")?.as_bytes()))
     }
 
     /// Stores the hash of a password that an operator has set on the node's host. In a database without an
@@ -405,8 +406,10 @@ impl Auth {
         self.accounts.write(vec![subject], statements).await.map(drop)
     }
 
-    /// The column `name` of all rows.
-    async fn names(&self, text: &'static str, part: &str) -> Result<Vec<Arc<str>>, ManageError> {
+    /// Returns the values of a column that contain a text.
+    async fn names_containing(&self, table: &str, column: &str, part: &str) -> Result<Vec<Arc<str>>, ManageError> {
+        let position = self.database.dialect().position(column, "?");
+        let text = format!("SELECT {column} AS name FROM {table} WHERE {position} > 0");
         let rows = self.database.query(sql(text).bind(part)).await?;
         Ok(rows.iter().map(|row| row.text("name")).collect::<Result<_, _>>()?)
     }
@@ -427,7 +430,8 @@ impl Auth {
         let named = [("username", filter.user), ("role", filter.role)].into_iter().filter(|(_, text)| !text.is_empty());
         let operator = if filter.is_blur { "LIKE" } else { "=" };
         let condition: String = named.clone().map(|(column, _)| format!(" AND {column} {operator} ?")).collect();
-        let values = named.map(|(_, text)| if filter.is_blur { text.replace('*', "%") } else { text.to_owned() });
+        let values = named
+            .map(|(_, text)| if filter.is_blur { Parameter::pattern(text.replace('*', "%")) } else { text.into() });
         let select =
             |what: &str| sql(format!("SELECT {what} FROM {table} WHERE 1 = 1{condition}")).bind_all(values.clone());
         // The order of the other databases is that of official nodes.

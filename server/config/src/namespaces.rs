@@ -81,15 +81,7 @@ fn created(row: &Row) -> Result<Detail, DatabaseError> {
     Ok(Detail { namespace, namespace_desc: row.optional("tenant_desc")? })
 }
 
-/// All namespaces, the built-in one first.
-///
-/// # Errors
-/// When the database does not answer.
-pub async fn all(database: &Database) -> Result<Vec<Namespace>, DatabaseError> {
-    Ok(all_details(database).await?.into_iter().map(|detail| detail.namespace).collect())
-}
-
-/// Id, name and description of every created namespace. Unlike [`all`], it counts no configurations.
+/// Id, name and description of every created namespace. Unlike [`all_details`], it counts no configurations.
 ///
 /// # Errors
 /// When the database does not answer.
@@ -101,7 +93,7 @@ pub async fn names(database: &Database) -> Result<Vec<[Arc<str>; 3]>, DatabaseEr
     database.query(rows.bind(PRODUCT).of_any_size()).await?.iter().map(named).collect()
 }
 
-/// As [`all`], with descriptions.
+/// All namespaces with their descriptions, the built-in one first.
 ///
 /// # Errors
 /// When the database does not answer.
@@ -128,10 +120,10 @@ pub async fn all_details(database: &Database) -> Result<Vec<Detail>, DatabaseErr
 /// When the database does not answer.
 pub async fn detail(database: &Database, id: &str) -> Result<Option<Detail>, DatabaseError> {
     if id.is_empty() {
-        let public = all(database).await?.into_iter().next();
+        let public = all_details(database).await?.into_iter().next();
         let description = Some("Public Namespace".into());
         return Ok(public.map(|it| Detail {
-            namespace: Namespace { namespace_show_name: "Public".into(), ..it },
+            namespace: Namespace { namespace_show_name: "Public".into(), ..it.namespace },
             namespace_desc: description,
         }));
     }
@@ -169,13 +161,12 @@ pub async fn create(
         return Ok(false);
     }
     check_texts(name, description)?;
-    let time = database.layout().namespace_time();
-    let insert = sql(format!(
+    let insert = sql(
         "INSERT INTO tenant_info (kp, tenant_id, tenant_name, tenant_desc, create_source, gmt_create, gmt_modified) \
-         VALUES (?, ?, ?, ?, ?, {time}, {time})",
-    ));
-    let now = now_ms();
-    let insert = insert.bind(PRODUCT).bind(&id).bind(name).bind(description).bind("nacos").bind(now).bind(now);
+         VALUES (?, ?, ?, ?, ?, ?, ?)",
+    );
+    let now = database.layout().namespace_time(now_ms());
+    let insert = insert.bind(PRODUCT).bind(&id).bind(name).bind(description).bind("nacos").bind(now.clone()).bind(now);
     match audit::changed("namespace.create", id, database.write(vec![insert]).await) {
         Err(DatabaseError::Duplicate(_)) => Ok(false),
         done => done.map(|_| true),
@@ -188,11 +179,11 @@ pub async fn create(
 /// When it was not written.
 pub async fn rename(database: &Database, id: &str, name: &str, description: Option<&str>) -> Result<(), DatabaseError> {
     check_texts(name, description)?;
-    let time = database.layout().namespace_time();
-    let update = sql(format!(
-        "UPDATE tenant_info SET tenant_name = ?, tenant_desc = COALESCE(?, tenant_desc), gmt_modified = {time} WHERE kp = ? AND tenant_id = ?"
-    ));
-    let update = update.bind(name).bind(description).bind(now_ms()).bind(PRODUCT).bind(id);
+    let update = sql(
+        "UPDATE tenant_info SET tenant_name = ?, tenant_desc = COALESCE(?, tenant_desc), gmt_modified = ? WHERE kp = ? AND tenant_id = ?",
+    );
+    let now = database.layout().namespace_time(now_ms());
+    let update = update.bind(name).bind(description).bind(now).bind(PRODUCT).bind(id);
     audit::changed("namespace.rename", id, database.write(vec![update]).await.map(drop))
 }
 

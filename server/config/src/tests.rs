@@ -233,7 +233,9 @@ async fn pages_from_memory_are_those_of_the_database_after_every_change() {
                 assert_eq!(all.summaries(search, page, 2).await.unwrap(), stored, "{search:?}");
             }
         }
-        let namespaces = serde_json::to_value(namespaces::all(&home.database).await.unwrap()).unwrap();
+        let namespaces = namespaces::all_details(&home.database).await.unwrap();
+        let namespaces: Vec<_> = namespaces.into_iter().map(|detail| detail.namespace).collect();
+        let namespaces = serde_json::to_value(namespaces).unwrap();
         assert_eq!(namespaces[0]["configCount"], count);
     };
     for (count, data_id) in (1..).zip(["b", "a_b", "a.b", "Ab"]) {

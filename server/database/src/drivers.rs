@@ -5,9 +5,9 @@ use std::sync::Arc;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, ErrorCode, ffi};
 
+use super::DatabaseError;
 use super::statement::{Row, Statement, Value};
 use super::transaction::Outcome;
-use super::{DatabaseError, dialect};
 
 /// Prepares a statement, binds its values, and passes it on.
 fn prepared<T, E: From<rusqlite::Error>>(
@@ -16,7 +16,7 @@ fn prepared<T, E: From<rusqlite::Error>>(
     run: impl FnOnce(&mut rusqlite::Statement<'_>) -> Result<T, E>,
 ) -> Result<T, E> {
     let bound = |prepared: &mut rusqlite::Statement<'_>| {
-        for (at, value) in (1..=prepared.parameter_count()).zip(&statement.values) {
+        for (at, value) in (1..=prepared.parameter_count()).zip(statement.values()) {
             match value {
                 Value::Null => prepared.raw_bind_parameter(at, rusqlite::types::Null)?,
                 Value::Integer(value) => prepared.raw_bind_parameter(at, value)?,
@@ -25,10 +25,9 @@ fn prepared<T, E: From<rusqlite::Error>>(
         }
         run(prepared)
     };
-    let text = dialect::sqlite(&statement.text);
     match statement.is_kept() {
-        true => bound(&mut *connection.prepare_cached(&text)?),
-        false => bound(&mut connection.prepare(&text)?),
+        true => bound(&mut *connection.prepare_cached(&statement.text)?),
+        false => bound(&mut connection.prepare(&statement.text)?),
     }
 }
 

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tandem_common::compat::{Behaviour, Version};
 use tandem_settings::Settings;
 
+use crate::Parameter;
 use crate::collations::Collations;
 use crate::label_rule::{self, LabelRule};
 
@@ -138,9 +139,9 @@ impl Layout {
         if self.has_key(table) { DATA_KEY } else { "''" }
     }
 
-    /// The placeholder for a time of `tenant_info`, which is bound in milliseconds.
-    pub fn namespace_time(&self) -> &'static str {
-        if self.has_dated_namespaces { "FROM_MILLIS(?)" } else { "?" }
+    /// Returns the parameter for a time in `tenant_info`. Some schemas store it as a date, and others as a number.
+    pub fn namespace_time(&self, millis: i64) -> Parameter {
+        if self.has_dated_namespaces { Parameter::time(millis) } else { Parameter::from(millis) }
     }
 
     /// As much of a client's address as the tables hold. Some official schemas are too narrow for IPv6.

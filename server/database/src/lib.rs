@@ -14,20 +14,20 @@
 //! ```
 //! A row that exists already is [`DatabaseError::Duplicate`], as long as the table has a unique key.
 //!
-//! The same text must run on every kind. Besides standard SQL there are two functions for the columns `gmt_create` and
-//! `gmt_modified` of type `datetime`: `FROM_MILLIS(?)` writes and `TO_MILLIS(gmt_modified)` reads milliseconds since
-//! the epoch. Most columns of MySQL keep whole seconds.
+//! A statement must run on every kind of database. [`Dialect`] gives the expressions that differ between them. Bind a
+//! time as [`Parameter::time`], and the right side of `LIKE` as [`Parameter::pattern`]. Most `datetime` columns of
+//! MySQL keep whole seconds.
 //!
 //! A write must not depend on what this node read before: without a database server all nodes execute it in the order of
 //! the consensus log ([`Journal`]), so that all have the same. Random values and times are bound, never made by SQL.
 //!
 //! # Layout
-//! - [`statement`]: statements, values and rows
+//! - [`statement`]: statements, values and rows; `parameter`: the values of placeholders
 //! - [`transaction`]: what stands in the log
 //! - [`page`]: lists by pages
 //! - [`layout`]: what differs between the schemas of Nacos 1.4 to 3.x; [`label_rule`]: gray releases by labels in them
 //! - [`collations`]: comparisons between the text columns of different tables in MySQL
-//! - `dialect`: the text of a statement for each kind
+//! - `dialect`: the SQL that differs between the kinds of database
 //! - [`tables`], [`refill`]: read and replace whole tables
 //! - `embedded`: the embedded database; `working_copy`: its file, with its `seal`
 //! - `sqlite`, `drivers`: open a SQLite file; run statements on it
@@ -40,6 +40,7 @@ mod embedded;
 pub mod label_rule;
 pub mod layout;
 pub mod page;
+mod parameter;
 pub mod refill;
 mod seal;
 pub mod servers;
@@ -68,6 +69,8 @@ use self::embedded::Embedded;
 use self::layout::Layout;
 use self::servers::Servers;
 
+pub use self::dialect::Dialect;
+pub use self::parameter::Parameter;
 pub use self::sqlite::check_schema;
 pub use self::statement::{Row, Statement, Value, sql};
 use self::tables::Tables;
@@ -215,6 +218,15 @@ impl Database {
     /// The shape of its tables.
     pub fn layout(&self) -> &Layout {
         &self.layout
+    }
+
+    /// Returns the kind of SQL that this database understands.
+    pub fn dialect(&self) -> Dialect {
+        match self.pool {
+            Pool::Shared(_) if self.layout.is_postgres => Dialect::Postgres,
+            Pool::Shared(_) => Dialect::MySql,
+            _ => Dialect::Sqlite,
+        }
     }
 
     /// Whether it is a server that other nodes use as well.

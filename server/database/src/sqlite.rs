@@ -29,6 +29,9 @@ pub(super) fn connect(path: &Path, flags: OpenFlags) -> rusqlite::Result<Connect
         let [text, part] = [0, 1].map(|at| call.get_raw(at).as_bytes().unwrap_or_default());
         Ok(memchr::memmem::find(text, part).is_some())
     })?;
+    // The Raft logs of releases up to 0.3.0 wrap each time in this function.
+    connection
+        .create_scalar_function("FROM_MILLIS", 1, FunctionFlags::SQLITE_UTF8, |call| call.get::<Option<i64>>(0))?;
     Ok(connection)
 }
 

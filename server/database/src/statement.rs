@@ -6,7 +6,7 @@ use std::sync::Arc;
 use md5::{Digest as _, Md5};
 use serde::{Deserialize, Serialize};
 
-use super::DatabaseError;
+use super::{DatabaseError, Parameter};
 
 /// Maximum size of the texts in the result of one query, bytes.
 const FOUND_BYTES_MAX: usize = 64 << 20;
@@ -77,7 +77,8 @@ impl<T: Into<Value>> From<Option<T>> for Value {
 #[serde(deny_unknown_fields)]
 pub struct Statement {
     pub(super) text: Cow<'static, str>,
-    pub(super) values: Vec<Value>,
+    #[serde(rename = "values")]
+    pub(super) parameters: Vec<Parameter>,
     #[serde(skip)]
     finds_any_size: bool,
 }
@@ -85,7 +86,7 @@ pub struct Statement {
 /// A statement without the values of its placeholders `?`. The text consists of constants only: all foreign input is
 /// bound to placeholders.
 pub fn sql(text: impl Into<Cow<'static, str>>) -> Statement {
-    Statement { text: text.into(), values: Vec::new(), finds_any_size: false }
+    Statement { text: text.into(), parameters: Vec::new(), finds_any_size: false }
 }
 
 impl Statement {
@@ -98,15 +99,15 @@ impl Statement {
 
     /// Gives the next placeholder its value.
     #[must_use]
-    pub fn bind(mut self, value: impl Into<Value>) -> Self {
-        self.values.push(value.into());
+    pub fn bind(mut self, value: impl Into<Parameter>) -> Self {
+        self.parameters.push(value.into());
         self
     }
 
     /// Gives the next placeholders their values.
     #[must_use]
-    pub fn bind_all(mut self, values: impl IntoIterator<Item = impl Into<Value>>) -> Self {
-        self.values.extend(values.into_iter().map(Into::into));
+    pub fn bind_all(mut self, values: impl IntoIterator<Item = impl Into<Parameter>>) -> Self {
+        self.parameters.extend(values.into_iter().map(Into::into));
         self
     }
 
@@ -115,6 +116,11 @@ impl Statement {
     #[must_use]
     pub fn of_any_size(self) -> Self {
         Statement { finds_any_size: true, ..self }
+    }
+
+    /// Returns the values of the placeholders.
+    pub(super) fn values(&self) -> impl Iterator<Item = &Value> {
+        self.parameters.iter().map(|parameter| &parameter.value)
     }
 
     /// Whether it names a table of users, roles or permissions.

@@ -9,6 +9,7 @@ use futures::executor::block_on;
 use tandem_settings::storage::StorageSettings;
 use twox_hash::XxHash3_64;
 
+use super::dialect::Dialect;
 use super::servers::connection::{self, Failure};
 use super::servers::pool::Pool;
 use super::servers::{Servers, schema};
@@ -130,6 +131,15 @@ impl Tables {
         matches!(&self.connection, Connection::Server(connection) if connection.is_postgres())
     }
 
+    /// Returns the kind of SQL that the database understands.
+    pub(super) fn dialect(&self) -> Dialect {
+        match &self.connection {
+            Connection::Sqlite(_) => Dialect::Sqlite,
+            Connection::Server(connection) if connection.is_postgres() => Dialect::Postgres,
+            Connection::Server(_) => Dialect::MySql,
+        }
+    }
+
     /// Executes transactions of the log, with the outcomes that they had on every node.
     ///
     /// # Errors
@@ -209,9 +219,10 @@ impl Tables {
         columns: &[Column],
         take: &mut dyn FnMut(Row) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let selected = |Column { name, is_time, .. }: &Column| match is_time {
-            true => format!("TO_MILLIS(`{name}`) AS `{name}`"),
-            false => format!("`{name}`"),
+        let dialect = self.dialect();
+        let selected = |column: &Column| {
+            let name = dialect.quote(&column.name);
+            if column.is_time { format!("{} AS {name}", dialect.millis_of(&name)) } else { name }
         };
         let selected: Vec<_> = columns.iter().map(selected).collect();
         let statement = sql(format!("SELECT {} FROM {table}", selected.join(", ")));

@@ -29,7 +29,7 @@ pub struct Transaction {
 impl Transaction {
     /// Bytes of the texts that it writes.
     pub fn text_bytes(&self) -> usize {
-        self.statements.iter().flat_map(|statement| &statement.values).map(Value::text_bytes).sum()
+        self.statements.iter().flat_map(Statement::values).map(Value::text_bytes).sum()
     }
 
     /// Whether it names a column that the embedded database has from format 3 on.

@@ -116,10 +116,13 @@ impl Store {
         let (key_column, no_key, _) = self.key_column("his_config_info");
         let text = format!(
             "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, gmt_create, gmt_modified, op_type{key_column}) \
-             SELECT 0, data_id, group_id, '{KEPT}', ?, ?, FROM_MILLIS(?), FROM_MILLIS(?), 'A'{no_key} FROM config_info {condition}"
+             SELECT 0, data_id, group_id, '{KEPT}', ?, ?, ?, ?, 'A'{no_key} FROM config_info {condition}"
         );
         let [.., namespace] = self.normal(stored).parts();
-        Ok(vec![entry(None), bind(sql(text).bind(namespace).bind(json(present)).bind_all([source.now_ms; 2]))])
+        Ok(vec![
+            entry(None),
+            bind(sql(text).bind(namespace).bind(json(present)).bind_all([source.time(), source.time()])),
+        ])
     }
 
     /// The `ext_info` for a new row. `None` if the history has no such column.

@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 use tandem_database::layout::Layout;
-use tandem_database::{DatabaseError, Statement, Value, sql};
+use tandem_database::{DatabaseError, Parameter, Statement, Value, sql};
 
 use super::{Store, number};
 
@@ -135,18 +135,20 @@ impl Store {
         let changed = format!(
             "UPDATE {table} SET quota = COALESCE(?, quota), max_size = COALESCE(?, max_size), \
              max_aggr_count = COALESCE(?, max_aggr_count), max_aggr_size = COALESCE(?, max_aggr_size), \
-             gmt_modified = FROM_MILLIS(?) WHERE {column} = ?"
+             gmt_modified = ? WHERE {column} = ?"
         );
-        let changed = sql(changed).bind_all(limits.clone()).bind(now_ms).bind(name);
+        let changed = sql(changed).bind_all(limits.clone()).bind(Parameter::time(now_ms)).bind(name);
         if self.database.write(vec![changed.clone()]).await?.first().is_some_and(|matched| *matched > 0) {
             return Ok(());
         }
+        let usage = self.database.dialect().quote("usage");
         let created = format!(
             "INSERT INTO {table} (quota, max_size, max_aggr_count, max_aggr_size, {column}, gmt_create, gmt_modified, \
-             `usage`, max_history_count) \
-             VALUES (COALESCE(?, 0), COALESCE(?, 0), COALESCE(?, 0), COALESCE(?, 0), ?, FROM_MILLIS(?), FROM_MILLIS(?), 0, 0)"
+             {usage}, max_history_count) \
+             VALUES (COALESCE(?, 0), COALESCE(?, 0), COALESCE(?, 0), COALESCE(?, 0), ?, ?, ?, 0, 0)"
         );
-        let created = sql(created).bind_all(limits).bind(name).bind(now_ms).bind(now_ms);
+        let created =
+            sql(created).bind_all(limits).bind(name).bind(Parameter::time(now_ms)).bind(Parameter::time(now_ms));
         match self.database.write(vec![created]).await {
             Err(DatabaseError::Duplicate(_)) => self.database.write(vec![changed]).await.map(drop),
             done => done.map(drop),

@@ -2,6 +2,8 @@
 //! (compat/spec/members-2.md §6). So a time never goes back, and comes from the clock that official nodes use: a time
 //! ahead of theirs would make them ignore their own next write.
 
+use tandem_database::Parameter;
+
 use super::Store;
 use super::write::Source;
 
@@ -15,14 +17,26 @@ pub(super) struct Dating {
     /// The expression for `gmt_modified` in an update.
     pub(super) modified: String,
     /// The value of the placeholder in each, if they have one.
-    pub(super) value: Option<i64>,
+    pub(super) value: Option<Parameter>,
+}
+
+impl Source {
+    /// Returns the time of the write, as the parameter for a `datetime` column.
+    pub(super) fn time(&self) -> Parameter {
+        Parameter::time(self.now_ms)
+    }
 }
 
 impl Store {
+    /// Returns the column `modified` of a query, which is `gmt_modified` in milliseconds since the epoch.
+    pub(super) fn modified_column(&self) -> String {
+        format!("{} AS modified", self.database.dialect().millis_of("gmt_modified"))
+    }
+
     pub(super) fn dating(&self, source: &Source) -> Dating {
         let (created, value) = match self.layout().has_database_clock() {
             true => (DATABASE_CLOCK, None),
-            false => ("FROM_MILLIS(?)", Some(source.now_ms)),
+            false => ("?", Some(source.time())),
         };
         Dating { created, modified: self.never_back(created), value }
     }

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use tandem_common::compat::{Behaviour, Compat};
 use tandem_database::page::Page;
-use tandem_database::{DatabaseError, Row, Statement, sql};
+use tandem_database::{DatabaseError, Parameter, Row, Statement, sql};
 
 use super::attributes::KEPT;
 pub use super::release_history::ReleaseEntry;
@@ -22,8 +22,7 @@ const DELETIONS_MAX: i64 = 10_000;
 /// Maximum number of entries of other releases among which the next entry of a release is found.
 const SKIPPED_MAX: i64 = 10_000;
 
-const COLUMNS: &str = "nid, data_id, group_id, tenant_id, app_name, src_ip, src_user, op_type, \
-                       TO_MILLIS(gmt_create) AS created, TO_MILLIS(gmt_modified) AS modified";
+const COLUMNS: &str = "nid, data_id, group_id, tenant_id, app_name, src_ip, src_user, op_type";
 
 /// The entries of the history that a reader gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -172,9 +171,11 @@ impl Store {
     /// The columns that [`Store::change`] reads.
     fn history_columns(&self) -> String {
         let ext_info = if self.layout().has_gray_entries() { "COALESCE(ext_info, '')" } else { "''" };
+        let created = self.database.dialect().millis_of("gmt_create");
+        let columns = format!("{COLUMNS}, {created} AS created, {}", self.modified_column());
         match self.layout().has_gray_history {
-            true => format!("{COLUMNS}, CASE WHEN publish_type = 'gray' THEN {ext_info} END AS gray_info"),
-            false => format!("{COLUMNS}, NULL AS gray_info"),
+            true => format!("{columns}, CASE WHEN publish_type = 'gray' THEN {ext_info} END AS gray_info"),
+            false => format!("{columns}, NULL AS gray_info"),
         }
     }
 
@@ -320,11 +321,11 @@ impl Store {
     /// Those of the database.
     pub(crate) async fn clean_history(&self, before_ms: i64) -> Result<(), DatabaseError> {
         while !self.database.is_untouched() {
-            let text = "SELECT nid FROM his_config_info WHERE gmt_modified < FROM_MILLIS(?) ORDER BY nid LIMIT ?";
-            let old = self.database.query(sql(text).bind(before_ms).bind(CLEAN_MAX)).await?;
+            let text = "SELECT nid FROM his_config_info WHERE gmt_modified < ? ORDER BY nid LIMIT ?";
+            let old = self.database.query(sql(text).bind(Parameter::time(before_ms)).bind(CLEAN_MAX)).await?;
             let Some(last) = old.last() else { return Ok(()) };
-            let text = "DELETE FROM his_config_info WHERE nid <= ? AND gmt_modified < FROM_MILLIS(?)";
-            self.database.write(vec![sql(text).bind(last.integer("nid")?).bind(before_ms)]).await?;
+            let text = "DELETE FROM his_config_info WHERE nid <= ? AND gmt_modified < ?";
+            self.database.write(vec![sql(text).bind(last.integer("nid")?).bind(Parameter::time(before_ms))]).await?;
         }
         Ok(())
     }

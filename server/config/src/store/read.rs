@@ -25,8 +25,8 @@ const FORMAL: &str = "config_info";
 pub(super) const BETA: &str = "config_info_beta";
 pub(super) const TAG: &str = "config_info_tag";
 const TABLES: [&str; 4] = [FORMAL, BETA, TAG, GRAY];
-/// The columns of every kind of release, besides its content.
-const COLUMNS: &str = "data_id, group_id, tenant_id, md5 AS stored_md5, TO_MILLIS(gmt_modified) AS modified";
+/// The columns of every kind of release, besides its content and its time.
+const COLUMNS: &str = "data_id, group_id, tenant_id, md5 AS stored_md5";
 
 /// The time and the MD5 of each version of a configuration, by its name among [`Item::versions`].
 #[derive(Debug, Default)]
@@ -173,9 +173,10 @@ impl Store {
         // MySQL reads a content to tell its length.
         let bytes = if matches!(table, TAG | GRAY) { "octet_length(content)" } else { "0" };
         let content = if with_content { "content" } else { "NULL" };
+        let modified = self.modified_column();
         format!(
             "SELECT {place} AS place, id, {name} AS name, {clients} AS clients, {of_formal}, {data_key} AS data_key, \
-             {bytes} AS bytes, {content} AS content, {COLUMNS} FROM {table} a WHERE {condition}"
+             {bytes} AS bytes, {content} AS content, {COLUMNS}, {modified} FROM {table} a WHERE {condition}"
         )
     }
 
@@ -239,10 +240,11 @@ impl Store {
             (TAG, "tag_id", !self.database.is_untouched() && layout.has_beta_tables),
             (GRAY, "gray_rule", layout.has_gray_table),
         ];
+        let modified = self.modified_column();
         for (table, version, _) in tables.into_iter().filter(|(.., is_read)| *is_read) {
             let name = if table == GRAY { "gray_name" } else { "''" };
             let text = format!(
-                "SELECT id, data_id, group_id, tenant_id, md5, TO_MILLIS(gmt_modified) AS modified, {version} AS version, \
+                "SELECT id, data_id, group_id, tenant_id, md5, {modified}, {version} AS version, \
                  {name} AS name FROM {table} WHERE id > ? ORDER BY id LIMIT ?"
             );
             let mut last = 0;

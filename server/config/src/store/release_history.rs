@@ -162,7 +162,7 @@ impl Recorder<'_> {
         special: &Special,
         present: Option<&Row>,
     ) -> Result<Statement, DatabaseError> {
-        let Source { address, user, now_ms } = &row.source;
+        let Source { address, user, .. } = &row.source;
         let mut ext_info =
             ExtInfo { gray_name: special.rule().name(), src_user: user.clone(), gray_rule: special.rule().json() };
         if let Some(present) = present {
@@ -175,12 +175,12 @@ impl Recorder<'_> {
         let text = format!(
             "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
              gmt_modified, op_type, publish_type, gray_name, ext_info{key_column}) SELECT {id}, data_id, group_id, tenant_id, \
-             COALESCE(app_name, ''), content, md5, ?, ?, FROM_MILLIS(?), FROM_MILLIS(?), ?, 'gray', SUBSTR(gray_name, 1, 50), \
+             COALESCE(app_name, ''), content, md5, ?, ?, ?, ?, ?, 'gray', SUBSTR(gray_name, 1, 50), \
              ?{key_column} FROM {GRAY} WHERE {}",
             row.condition
         );
         let statement = sql(text).bind(self.store.layout().address(address)).bind(user.clone());
-        Ok(statement.bind_all([*now_ms; 2]).bind(operation).bind(ext_info.json()))
+        Ok(statement.bind_all([row.source.time(), row.source.time()]).bind(operation).bind(ext_info.json()))
     }
 
     /// The transaction itself reads the clients, because a replica of the embedded database may lag. The placeholders of the
@@ -206,11 +206,15 @@ impl Recorder<'_> {
         let text = format!(
             "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
              gmt_modified, op_type{key_column}) SELECT 0, data_id, group_id, '{HIDDEN_TENANT}', ?, content, md5, ?, \
-             CONCAT(?, COALESCE({column}, '')), FROM_MILLIS(?), FROM_MILLIS(?), 'A'{key_value} FROM {table} WHERE {condition}"
+             CONCAT(?, COALESCE({column}, '')), ?, ?, 'A'{key_value} FROM {table} WHERE {condition}"
         );
         let header = Header { operation: operation.to_owned(), user: source.user.clone(), clients };
         let header_line = serde_json::to_string(&header).unwrap_or_default() + "\n";
         let [.., namespace] = self.store.normal(key).parts();
-        sql(text).bind(namespace).bind(layout.address(&source.address)).bind(header_line).bind_all([source.now_ms; 2])
+        sql(text)
+            .bind(namespace)
+            .bind(layout.address(&source.address))
+            .bind(header_line)
+            .bind_all([source.time(), source.time()])
     }
 }

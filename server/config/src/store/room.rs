@@ -83,11 +83,12 @@ impl Store {
     /// The statement that fails as a duplicate if the release in this row exceeds a limit. Counts matter only for a new one.
     pub(super) fn guard_room(&self, row: &ReleaseRow, own: GrayName<'_>, is_new: bool) -> Statement {
         let (ReleaseRow { table, condition, .. }, (key_column, no_key, _)) = (row, self.key_column(row.table));
+        let first_space = self.database.dialect().position("tag_id", "' '");
         let (of_kind, max) = match (*table, own.is_by_labels()) {
-            (TAG, true) => ("INSTR(tag_id, ' ') > 0", BY_LABELS_MAX),
-            (TAG, false) => ("INSTR(tag_id, ' ') = 0", BY_TAGS_MAX),
-            (_, true) => ("SUBSTR(gray_name, 1, 4) <> 'tag_'", BY_LABELS_MAX),
-            (_, false) => ("SUBSTR(gray_name, 1, 4) = 'tag_'", BY_TAGS_MAX),
+            (TAG, true) => (format!("{first_space} > 0"), BY_LABELS_MAX),
+            (TAG, false) => (format!("{first_space} = 0"), BY_TAGS_MAX),
+            (_, true) => ("SUBSTR(gray_name, 1, 4) <> 'tag_'".to_owned(), BY_LABELS_MAX),
+            (_, false) => ("SUBSTR(gray_name, 1, 4) = 'tag_'".to_owned(), BY_TAGS_MAX),
         };
         let but_beta = if *table == GRAY { " AND gray_name <> 'beta'" } else { "" };
         let too_many = if is_new { format!(" OR used.releases > {max}") } else { String::new() };

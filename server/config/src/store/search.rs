@@ -7,7 +7,7 @@ use serde::Serialize;
 use tandem_common::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
 use tandem_database::layout::{GRAY, GrayRule, Layout};
 use tandem_database::page::Page;
-use tandem_database::{DatabaseError, Row, Statement, sql};
+use tandem_database::{DatabaseError, Dialect, Parameter, Row, Statement, sql};
 
 use super::names::Named;
 use super::write::{Formal, placeholders};
@@ -260,7 +260,7 @@ impl Store {
         page: i32,
         size: i32,
     ) -> Result<Page<Summary>, DatabaseError> {
-        let columns = "id, data_id, group_id, tenant_id, app_name, md5, type, TO_MILLIS(gmt_modified) AS modified";
+        let columns = format!("id, data_id, group_id, tenant_id, app_name, md5, type, {}", self.modified_column());
         let summary = |row: &Row| {
             Ok(Summary {
                 id: row.integer("id")?,
@@ -271,7 +271,7 @@ impl Store {
                 modified_ms: row.integer("modified")?,
             })
         };
-        self.page((columns, false), (search, ids), (page, size), summary).await
+        self.page((&columns, false), (search, ids), (page, size), summary).await
     }
 
     /// The configurations of a namespace whose content has exactly this text.
@@ -280,7 +280,10 @@ impl Store {
     /// Those of the database.
     pub async fn containing(&self, tenant: &str, text: &str) -> Result<Vec<ConfigKey>, DatabaseError> {
         let (of_namespace, tenants) = self.layout().configs_in(tenant);
-        let has_text = if self.database.is_shared() { "INSTR(a.content, ?) > 0" } else { "contains(a.content, ?)" };
+        let has_text = match self.database.dialect() {
+            Dialect::Sqlite => "contains(a.content, ?)".to_owned(),
+            dialect => format!("{} > 0", dialect.position("a.content", "?")),
+        };
         let select = format!("SELECT data_id, group_id, tenant_id FROM config_info a WHERE {of_namespace}");
         // Each half is read by a thread of its own.
         let half = |rest: u8| {
@@ -300,9 +303,9 @@ impl Store {
         let columns = "id, data_id, group_id, tenant_id, app_name, content, md5, type, c_desc, c_use, effect, c_schema, src_user, src_ip";
         let (layout, key) = (self.layout(), &self.stored(key).await?);
         let data_key = layout.key_of("config_info");
-        let statement = sql(format!(
-            "SELECT {columns}, {data_key} AS data_key, TO_MILLIS(gmt_modified) AS modified FROM config_info WHERE {KEY}"
-        ));
+        let modified = self.modified_column();
+        let statement =
+            sql(format!("SELECT {columns}, {data_key} AS data_key, {modified} FROM config_info WHERE {KEY}"));
         let rows = self.database.query(of_key(statement, key)).await?;
         let Some(row) = rows.first() else { return Ok(None) };
         // A collation that ignores accents must not open a closed group under another name.
@@ -480,40 +483,40 @@ impl Search<'_> {
     fn condition(self, layout: &Layout) -> (String, impl Fn(Statement) -> Statement + use<>) {
         let (of_namespace, tenants) = layout.configs_in(self.tenant);
         let mut condition = format!("WHERE {of_namespace}");
-        let mut values: Vec<_> = tenants.into_iter().map(str::to_owned).collect();
+        let mut values: Vec<_> = tenants.into_iter().map(Parameter::from).collect();
         for (column, text) in [("data_id", self.data_id), ("group_id", self.group)] {
             if !text.trim().is_empty() {
                 let operator = if self.is_blur { "LIKE" } else { "=" };
                 condition += &format!(" AND a.{column} {operator} ?");
-                values.push(if self.is_blur { text.replace('*', "%") } else { text.to_owned() });
+                values.push(if self.is_blur { Parameter::pattern(text.replace('*', "%")) } else { text.into() });
             }
         }
         if self.hides_library {
             condition += &format!(" AND LOWER(a.group_id) NOT IN ({})", placeholders(LIBRARY_GROUPS.len()));
-            values.extend(LIBRARY_GROUPS.map(str::to_owned));
+            values.extend(LIBRARY_GROUPS.map(Parameter::from));
         }
         if !self.app_name.trim().is_empty() {
             condition += " AND a.app_name = ?";
-            values.push(self.app_name.to_owned());
+            values.push(self.app_name.into());
         }
         if !self.content.trim().is_empty() {
             condition += " AND a.content LIKE ?";
-            values.push(format!("%{}%", self.content.replace('*', "%")));
+            values.push(Parameter::pattern(format!("%{}%", self.content.replace('*', "%"))));
         }
         let types: Vec<_> = self.types.split(',').map(str::trim).filter(|name| !name.is_empty()).collect();
         if !types.is_empty() {
             condition += &format!(" AND a.type IN ({})", placeholders(types.len()));
-            values.extend(types.into_iter().map(str::to_owned));
+            values.extend(types.into_iter().map(Parameter::from));
         }
         let tags: Vec<_> =
-            self.config_tags.split(',').filter(|tag| !tag.trim().is_empty()).map(str::to_owned).collect();
+            self.config_tags.split(',').filter(|tag| !tag.trim().is_empty()).map(Parameter::from).collect();
         if !tags.is_empty() {
             let names = placeholders(tags.len());
             condition +=
                 &format!(" AND a.id IN (SELECT b.id FROM config_tags_relation b WHERE b.tag_name IN ({names}))");
             values.extend(tags);
         }
-        (condition, move |statement: Statement| statement.bind_all(values.iter()))
+        (condition, move |statement: Statement| statement.bind_all(values.clone()))
     }
 }
 

@@ -221,7 +221,8 @@ impl Store {
              gmt_modified{key_column}) VALUES (?, ?, COALESCE(?, ''), ?, {}?, ?, ?, {created}, {created}{no_key})",
             "?, ".repeat(row.clients.len())
         );
-        let insertion = of_key(self.with_release(sql(text), row, formal), &row.key).bind_all(value).bind_all(value);
+        let insertion =
+            of_key(self.with_release(sql(text), row, formal), &row.key).bind_all(value.clone()).bind_all(value);
         // The rule is part of the unique key, which must also reject a release with this name and another rule.
         let rule = special.on_labels().filter(|_| *table != GRAY);
         let same_rule =

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tandem_database::{DatabaseError, Statement, sql};
+use tandem_database::{DatabaseError, Parameter, Statement, sql};
 
 use super::write::{Formal, Source, WRITTEN, lock};
 use super::{KEY, Store, of_key};
@@ -85,9 +85,9 @@ impl Store {
         let (key_column, no_key, _) = self.key_column("config_info");
         let text = format!(
             "INSERT INTO config_info (data_id, group_id, tenant_id, content, gmt_create, gmt_modified{key_column}) \
-             SELECT ?, ?, ?, '', FROM_MILLIS(?), FROM_MILLIS(?){no_key} FROM (SELECT 1 AS n UNION ALL SELECT 2) twice WHERE {condition}"
+             SELECT ?, ?, ?, '', ?, ?{no_key} FROM (SELECT 1 AS n UNION ALL SELECT 2) twice WHERE {condition}"
         );
-        of_key(sql(text), stored).bind_all([SOME_TIME_MS; 2])
+        of_key(sql(text), stored).bind_all([SOME_TIME_MS; 2].map(Parameter::time))
     }
 }
 

@@ -162,7 +162,9 @@ impl Store {
         // The embedded database executes one transaction at a time.
         let mut transaction = Vec::from_iter(self.database.is_shared().then(|| lock(&condition, &dating, bind)));
         transaction.extend(self.remember_version(key, Some(formal), &condition, source, bind).await?);
-        transaction.push(bind(self.change_of_row(formal, source, &dating.modified, &condition).bind_all(dating.value)));
+        transaction.push(bind(
+            self.change_of_row(formal, source, &dating.modified, &condition).bind_all(dating.value.clone()),
+        ));
         transaction.extend(self.key_and_tags(key, formal)?);
         transaction.extend(self.twin_writes(place, formal, source)?);
         Ok(transaction)
@@ -230,7 +232,7 @@ impl Store {
         .bind(releases::md5(formal.content.as_bytes()))
         .bind(self.layout().address(&source.address))
         .bind(source.user.clone())
-        .bind_all(value)
+        .bind_all(value.clone())
         .bind_all(value)
         .bind_all(formal.notes());
         let mut transaction = vec![created];
@@ -266,10 +268,10 @@ impl Store {
         let text = format!(
             "INSERT INTO his_config_info (id, data_id, group_id, tenant_id, app_name, content, md5, src_ip, src_user, gmt_create, \
              gmt_modified, op_type{ext_column}{key_column}) SELECT {id}, data_id, group_id, tenant_id, COALESCE(app_name, ''), \
-             content, md5, ?, ?, FROM_MILLIS(?), FROM_MILLIS(?), ?{ext_value}{key_column} FROM config_info {condition}"
+             content, md5, ?, ?, ?, ?, ?{ext_value}{key_column} FROM config_info {condition}"
         );
         let statement = sql(text).bind(self.layout().address(&source.address)).bind(source.user.clone());
-        bind(statement.bind(source.now_ms).bind(source.now_ms).bind(operation).bind_all(attributes))
+        bind(statement.bind(source.time()).bind(source.time()).bind(operation).bind_all(attributes))
     }
 }
 
@@ -312,5 +314,8 @@ pub(super) fn placeholders(count: usize) -> String {
 /// Stamps configurations with the time. As the first statement of a transaction, it locks the rows. Two transactions
 /// that began by reading could each wait for the other.
 pub(super) fn lock(condition: &str, dating: &Dating, bind: impl Fn(Statement) -> Statement) -> Statement {
-    bind(sql(format!("UPDATE config_info SET gmt_modified = {} {condition}", dating.modified)).bind_all(dating.value))
+    bind(
+        sql(format!("UPDATE config_info SET gmt_modified = {} {condition}", dating.modified))
+            .bind_all(dating.value.clone()),
+    )
 }

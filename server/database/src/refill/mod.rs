@@ -10,6 +10,7 @@ use anyhow::{Context as _, bail, ensure};
 
 use self::gray::Conversion;
 use super::layout::{DATA_KEY, fitted};
+use super::parameter::Parameter;
 use super::servers::schema;
 use super::statement::{Value, md5, sql};
 use super::tables::{Column, NAMES, Tables, own_rows};
@@ -27,7 +28,7 @@ pub struct Refill {
     table: &'static str,
     /// The names of the values in a row, each with the column that takes it here.
     columns: Vec<(String, Option<Column>)>,
-    rows: Vec<Vec<Value>>,
+    rows: Vec<Vec<Parameter>>,
     bytes: usize,
     /// Whether the table has a column for keys, and the rows have no values for it.
     lacks_key: bool,
@@ -127,7 +128,8 @@ impl Refill {
         for ((name, column), value) in self.columns.iter().zip(values) {
             let bytes = value.text_bytes();
             match column {
-                Some(_) => row.push(value),
+                Some(column) if column.is_time => row.push(Parameter::time(value)),
+                Some(_) => row.push(Parameter::from(value)),
                 None if matches!(value, Value::Null) || value == Value::from("") => {}
                 None => {
                     bail!("this database cannot store {name:?} of {table}: restore to a database with a newer schema")
@@ -147,12 +149,8 @@ impl Refill {
             return Ok(());
         }
         let columns = || self.columns.iter().filter_map(|(_, column)| column.as_ref());
-        let place = |it: &Column| match it {
-            Column { is_time: true, .. } => "FROM_MILLIS(?)",
-            Column { is_boolean: true, .. } => "? <> 0",
-            _ => "?",
-        };
-        let all = columns().map(|it| (format!("`{}`", it.name), place(it)));
+        let dialect = self.tables.dialect();
+        let all = columns().map(|column| (dialect.quote(&column.name), if column.is_boolean { "? <> 0" } else { "?" }));
         // In the schemas of 2.1 to 2.3 the key has no default.
         let (names, places): (Vec<_>, Vec<_>) = all.chain(self.lacks_key.then(|| (DATA_KEY.to_owned(), "''"))).unzip();
         let rows = vec![format!("({})", places.join(", ")); self.rows.len()];

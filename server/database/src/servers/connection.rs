@@ -70,7 +70,7 @@ impl Connection {
         if needs_transaction {
             self.begin("BEGIN").await?;
         }
-        let mebibytes = statement.values.iter().map(Value::text_bytes).sum::<usize>() >> 20;
+        let mebibytes = statement.values().map(Value::text_bytes).sum::<usize>() >> 20;
         let silence = self.silence + TIME_PER_MIB * u32::try_from(mebibytes).unwrap_or_default();
         let matched = match &mut self.link {
             Link::MySql(link) => mysql::each(link, statement, silence, take).await,

@@ -136,13 +136,13 @@ pub(super) async fn each(
     silence: Duration,
     mut take: impl FnMut(Row) -> Result<(), Failure>,
 ) -> Result<u64, Failure> {
-    let values = statement.values.iter().map(|value| match value {
+    let values = statement.values().map(|value| match value {
         Value::Null => mysql_async::Value::NULL,
         Value::Integer(value) => mysql_async::Value::Int(*value),
         Value::Text(value) => mysql_async::Value::from(&**value),
     });
-    let values = if statement.values.is_empty() { Params::Empty } else { Params::Positional(values.collect()) };
-    let text = dialect::mysql(&statement.text);
+    let values = if statement.parameters.is_empty() { Params::Empty } else { Params::Positional(values.collect()) };
+    let text = dialect::mysql_text(statement);
     let mut result = within(silence, link.exec_iter(&*text, values)).await?;
     let columns: Arc<[String]> = result.columns_ref().iter().map(|it| it.name_str().into_owned()).collect();
     while let Some(row) = within(silence, result.next()).await? {

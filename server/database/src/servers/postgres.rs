@@ -116,8 +116,8 @@ pub(super) async fn each(
     silence: Duration,
     mut take: impl FnMut(Row) -> Result<(), Failure>,
 ) -> Result<u64, Failure> {
-    let query = sqlx::query(sqlx::AssertSqlSafe(dialect::postgres(statement))).persistent(false);
-    let query = dialect::postgres_values(statement).fold(query, |query, value| match value {
+    let query = sqlx::query(sqlx::AssertSqlSafe(dialect::postgres_text(statement))).persistent(false);
+    let query = statement.parameters.iter().map(dialect::postgres_value).fold(query, |query, value| match value {
         Value::Null => query,
         Value::Integer(value) => query.bind(value),
         Value::Text(value) => query.bind(&*value),

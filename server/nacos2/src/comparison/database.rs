@@ -62,8 +62,9 @@ async fn latest(version: Version, database: &Database) -> Option<Option<Sample>>
 /// `None` if the database does not answer, and `Some(None)` if it has no such row.
 async fn latest_of(database: &Database, condition: &str, values: &[String]) -> Option<Option<Sample>> {
     let local = if database.layout().is_postgres { "0" } else { "TIMESTAMPDIFF(SECOND, '1970-01-01', gmt_modified)" };
+    let modified = database.dialect().millis_of("gmt_modified");
     let text = format!(
-        "SELECT data_id, group_id, tenant_id, md5, {local} AS local_s, TO_MILLIS(gmt_modified) AS modified FROM config_info \
+        "SELECT data_id, group_id, tenant_id, md5, {local} AS local_s, {modified} AS modified FROM config_info \
          WHERE {condition} ORDER BY gmt_modified DESC, id DESC LIMIT 1"
     );
     let Some(row) = database.query(sql(text).bind_all(values)).await.ok()?.pop() else { return Some(None) };
