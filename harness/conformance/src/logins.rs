@@ -1,5 +1,6 @@
 //! Servers at which callers must log in: those of the sequence `auth`, and running ones with a user for the harness.
 
+use tandem_targets::LaunchOptions;
 use tandem_targets::spec::Kind;
 
 use super::case::Case;
@@ -25,9 +26,15 @@ pub fn properties() -> impl Iterator<Item = (String, String)> {
 }
 
 /// The key of [`PROPERTIES`] under the name that it has from 2.1 on.
-pub(crate) fn later_properties() -> impl Iterator<Item = (String, String)> {
+fn later_properties() -> impl Iterator<Item = (String, String)> {
     let key = properties().filter(|it| it.0.ends_with("secret.key"));
     key.map(|(_, value)| ("nacos.core.auth.plugin.nacos.token.secret.key".to_owned(), value))
+}
+
+/// Makes the servers demand logins, with the properties of Nacos 1.x and of later versions.
+pub(crate) fn require_at_all_versions(options: &mut LaunchOptions) {
+    options.properties.extend(properties().chain(later_properties()));
+    options.authenticate();
 }
 
 /// Whether the harness can start such a server with [`PROPERTIES`].

@@ -276,8 +276,7 @@ pub fn options_of_sequence(sequence: &str, given: &LaunchOptions) -> LaunchOptio
 pub fn launch_options(sequence: &str, version: &str, compat: &Path, given: &LaunchOptions) -> Result<LaunchOptions> {
     let mut options = options_of_sequence(sequence, given);
     if sequence == AUTH && !is_first_generation(version) {
-        options.properties.extend(logins::later_properties());
-        options.authenticate();
+        logins::require_at_all_versions(&mut options);
     }
     options.stand_in_for(version);
     if !is_first_generation(version) {

@@ -17,7 +17,6 @@ use serde_json::value::RawValue;
 use smol_str::SmolStr;
 
 pub use self::write::{any_number, to_vec, write};
-use crate as java;
 
 /// A type that can be read as Jackson reads it. `bean!` implements it for structs. `null` becomes an empty text, list
 /// or map. Use an `Option` where Nacos distinguishes them.
@@ -222,7 +221,7 @@ impl<'de> Jackson<'de> for bool {
 fn given(token: &str) -> Option<Option<Cow<'_, str>>> {
     let given = match token.as_bytes().first()? {
         b'{' | b'[' => return None,
-        b'"' => Cow::Owned(java::trim(&text(token)?).to_owned()),
+        b'"' => Cow::Owned(crate::trim(&text(token)?).to_owned()),
         _ => Cow::Borrowed(token),
     };
     Some(if given.is_empty() || given == "null" { None } else { Some(given) })
@@ -238,7 +237,7 @@ fn whole(token: &str, min: i64, max: i64) -> Option<i64> {
         let value = given.parse::<f64>().ok().filter(|value| (min as f64..=max as f64).contains(value))?;
         value as i64
     } else {
-        java::parse_long(&given).ok()?
+        crate::parse_long(&given).ok()?
     };
     (min..=max).contains(&value).then_some(value)
 }
@@ -248,7 +247,7 @@ fn double(token: &str) -> Option<f64> {
         None => Some(0.0),
         Some("INF") => Some(f64::INFINITY),
         Some("-INF") => Some(f64::NEG_INFINITY),
-        Some(text) => java::parse_double(text).ok(),
+        Some(text) => crate::parse_double(text).ok(),
     }
 }
 
@@ -398,7 +397,7 @@ pub fn as_text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Array(_) | Value::Object(_) => String::new(),
-        Value::Number(number) if number.is_f64() => java::double_text(number.as_f64().unwrap_or_default()).into(),
+        Value::Number(number) if number.is_f64() => crate::double_text(number.as_f64().unwrap_or_default()).into(),
         other => other.to_string(),
     }
 }

@@ -11,6 +11,8 @@
 //! - [`fuzz`]: fuzz targets for everything that reads foreign bytes
 //! - [`paced`]: large files that must not hold up the log
 //! - [`private`]: files that only the user of this program may read
+//! - `folders`: directories that outlast a loss of power
+//! - `crc`: the checksum of log entries
 
 pub mod core;
 mod crc;

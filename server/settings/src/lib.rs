@@ -17,6 +17,7 @@
 //! - [`trusted`]: callers that count as members; [`discovery`]: members from DNS
 //! - `peer_tls`: TLS between members; [`exceptions`]: what the operator permits
 //! - [`ldap`]: the directory of users; [`istio`]: the port for Istio; [`console_port`]: that of the console
+//! - [`locks`]: how long a client may hold a lock; [`push`]: how pushes to subscribers are paced
 //! - `compat`: the version of Nacos that the node stands in for
 //! - `self_ip`: finds the address of this node
 //! - `reference`: the test that compares `docs/configuration.md` with the tables, or writes it

@@ -167,8 +167,7 @@ impl Stage<'_> {
         }
         let mut options = LaunchOptions { quick_java: true, ..self.session.launch.clone() };
         if self.session.with_logins {
-            options.properties.extend(logins::properties().chain(logins::later_properties()));
-            options.authenticate();
+            logins::require_at_all_versions(&mut options);
         }
         let _database = match needs_database(target, &options) && MariaDb::is_installed() {
             true => Some(MariaDb::start_for(&mut options).await?),

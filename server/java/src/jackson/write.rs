@@ -3,7 +3,6 @@
 
 use std::io::{self, Write};
 
-use crate as java;
 use serde::{Serialize, Serializer};
 use serde_json::ser::{CharEscape, CompactFormatter, Formatter};
 
@@ -29,18 +28,18 @@ pub fn any_number<N: Serialize + Copy + Into<f64>, S: Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     let value: f64 = (*number).into();
-    if value.is_finite() { number.serialize(serializer) } else { serializer.serialize_str(&java::double_text(value)) }
+    if value.is_finite() { number.serialize(serializer) } else { serializer.serialize_str(&crate::double_text(value)) }
 }
 
 struct JacksonFormatter;
 
 impl Formatter for JacksonFormatter {
     fn write_f32<W: ?Sized + Write>(&mut self, out: &mut W, value: f32) -> io::Result<()> {
-        out.write_all(java::float_text(value).as_bytes())
+        out.write_all(crate::float_text(value).as_bytes())
     }
 
     fn write_f64<W: ?Sized + Write>(&mut self, out: &mut W, value: f64) -> io::Result<()> {
-        out.write_all(java::double_text(value).as_bytes())
+        out.write_all(crate::double_text(value).as_bytes())
     }
 
     fn write_string_fragment<W: ?Sized + Write>(&mut self, out: &mut W, text: &str) -> io::Result<()> {

@@ -78,7 +78,10 @@ impl Render for ConfigDetail {
         let ConfigDetail { key, mut found } = self;
         if dialect.api.is_v1() {
             // From Nacos 2.x on, the default namespace is called as the request has called it.
-            if let Some(found) = found.as_mut().filter(|_| dialect.api == Api::V1 && key.parts()[2] == PUBLIC) {
+            if dialect.api == Api::V1
+                && key.parts()[2] == PUBLIC
+                && let Some(found) = &mut found
+            {
                 PUBLIC.clone_into(&mut found.tenant);
             }
             return OptionalData(found).render(dialect);
@@ -157,7 +160,7 @@ impl Render for BetaDetail {
         let rule = GrayRule::beta(&found.beta_ips.unwrap_or_default());
         let basic = BasicInfo {
             md5: Some(releases::md5(found.content.as_bytes())),
-            file_type: file_type.filter(|_| dialect.api == Api::V3Console),
+            file_type: if dialect.api == Api::V3Console { file_type } else { None },
             app_name: found.app_name.unwrap_or_default(),
             modify_time: modified_ms.unwrap_or(0),
             ..BasicInfo::of(found.id.parse().unwrap_or(0), &key)

@@ -24,10 +24,12 @@ pub(crate) async fn listen(call: ConfigCall<'_>) -> Outcome<Response> {
     let configs = call.services.configs()?;
     let sent = probe::read(request.params.get("Listening-Configs").unwrap_or_default())?;
     let (probe, spellings) = Spellings::take(configs, sent);
+    let permitted = call.permitted()?;
     for key in probe.keys() {
-        call.permitted()?.check(key, Action::Read)?;
+        permitted.check(key, Action::Read)?;
     }
-    let (address, labels) = (request.client_address(), Labels::default().with_tag(request.header("vipserver-tag")));
+    let address = request.client_address();
+    let labels = Labels::default().with_tag(request.header("vipserver-tag"));
     if request.headers.get("long-pulling-timeout").is_none() {
         return Ok(at_once(
             spellings.of(configs.outdated(&probe, &address, &labels)),
@@ -42,8 +44,8 @@ pub(crate) async fn listen(call: ConfigCall<'_>) -> Outcome<Response> {
     };
     match poll_time::hold(&configs.cache, client_ms) {
         Hold::Fixed(time) => {
-            let (configs, waiting, address) = (Arc::clone(configs), wait(&probe)?, address.clone());
-            let labels = labels.clone();
+            let waiting = wait(&probe)?;
+            let configs = Arc::clone(configs);
             Ok(Response::later(async move {
                 tokio::time::sleep(time).await;
                 drop(waiting);
@@ -70,7 +72,8 @@ struct Spellings(HashMap<ConfigKey, Vec<ConfigKey>>);
 
 impl Spellings {
     fn take(configs: &Configs, sent: Probe) -> (Probe, Self) {
-        let (mut probe, mut spellings) = (Probe::new(), HashMap::<_, Vec<_>>::new());
+        let mut probe = Probe::new();
+        let mut spellings = HashMap::<_, Vec<_>>::new();
         if !sent.keys().any(|key| key.as_str().ends_with("+public")) {
             return (sent, Spellings(spellings));
         }

@@ -64,7 +64,9 @@ fn list_of_v3(call: NamingCall<'_>) -> Outcome<Response> {
     let all = call.naming().read().hosts(&id);
     let cluster = listed_cluster(call);
     let mut hosts = Vec::from_iter(all.all.iter().filter(|host| cluster.is_none_or(|name| host.cluster_name == name)));
-    if let Some(cluster) = cluster.filter(|_| hosts.is_empty()) {
+    if hosts.is_empty()
+        && let Some(cluster) = cluster
+    {
         return Err(SERVER_ERROR.with_status(404, format!("cluster {cluster} is not found!")));
     }
     if let Some((page, size)) = page {
