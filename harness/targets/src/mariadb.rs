@@ -1,13 +1,13 @@
 //! A MariaDB or MySQL 8 for clusters that keep their configurations in a MySQL server.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use indexmap::IndexMap;
 use mysql_async::{Conn, OptsBuilder};
+use tandem_mariadb::{MYSQLD_VARIABLE, PrivateServer, Programs, find_program};
 use tempfile::TempDir;
 
 use super::access::FIRST_USER;
@@ -22,12 +22,6 @@ pub const PLATFORM: &str = "spring.datasource.platform";
 
 /// Time in which the server must accept connections.
 const START_LIMIT: Duration = Duration::from_secs(60);
-
-/// Folders of Debian's package `mariadb-server`.
-const FOLDERS: [&str; 3] = ["/usr/sbin", "/usr/bin", "/usr/local/bin"];
-
-/// Environment variable with the path of the program of MySQL 8.
-const MYSQLD_VARIABLE: &str = "TANDEM_MYSQLD";
 
 /// The database `nacos`, which only its user `tandem` may use.
 const SETUP: &str = "CREATE DATABASE nacos DEFAULT CHARACTER SET utf8 COLLATE utf8_bin;\n\
@@ -50,7 +44,7 @@ impl MariaDb {
 
     /// Whether this machine has the server.
     pub fn is_installed() -> bool {
-        program("mariadbd").is_ok()
+        find_program("mariadbd").is_ok()
     }
 
     /// Starts a server with the tables of Nacos, and adds its properties to `options`.
@@ -98,45 +92,25 @@ impl MariaDb {
 
     /// Starts the server and waits until it accepts connections. Blocks.
     fn start(schema: &str, setup: &Setup, host: Ipv4Addr, options: &LaunchOptions) -> Result<Self> {
-        let (install, daemon, empty, serving): (_, _, &[&str], &[&str]) = match setup.database {
-            DatabaseServer::MariaDb => {
-                let empty = &["--auth-root-authentication-method=normal", "--skip-test-db"];
-                (program("mariadb-install-db")?, program("mariadbd")?, empty, &[])
-            }
-            DatabaseServer::MySql => (mysqld()?, mysqld()?, &["--initialize-insecure"], &["--mysqlx=OFF"]),
+        let programs = match setup.database {
+            DatabaseServer::MariaDb => Programs::of_mariadb()?,
+            DatabaseServer::MySql => Programs::of_mysql(mysqld()?),
         };
         let guard = Guard::start(options.guard_program.as_deref())?;
         let dir = tempfile::Builder::new().prefix("tandem-mariadb-").tempdir().context("cannot create a directory")?;
         guard.dir(dir.path());
-        let path = |name: &str| dir.path().join(name).display().to_string();
-        let user = Command::new("id").arg("-un").output().context("cannot run `id`")?;
-        let user = format!("--user={}", String::from_utf8_lossy(&user.stdout).trim());
-        // A starting MariaDB removes the temporary files of all others in this folder.
-        let temporary = path("tmp");
-        std::fs::create_dir(&temporary).context("cannot create a directory")?;
-        let installed = Command::new(&install)
-            .env("TMPDIR", &temporary)
-            .args(["--no-defaults", &user])
-            .args(empty)
-            .arg(format!("--datadir={}", path("data")))
-            .output()
-            .with_context(|| format!("cannot run {}", install.display()))?;
-        ensure!(installed.status.success(), "{}: {}", install.display(), String::from_utf8_lossy(&installed.stderr));
-        std::fs::write(dir.path().join("setup.sql"), format!("{SETUP}USE nacos;\n{schema}\n"))
-            .context("cannot write the database's set-up script")?;
+        let server = PrivateServer::new(programs, dir.path())?;
+
+        let mut installer = server.installer();
+        let name = installer.get_program().display().to_string();
+        let installed = installer.output().with_context(|| format!("cannot run {name}"))?;
+        ensure!(installed.status.success(), "{name}: {}", String::from_utf8_lossy(&installed.stderr));
+
         let port = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).context("no free port")?.port();
-        let mut command = Command::new(daemon);
+        let mut command = server.server((host, port).into(), &format!("{SETUP}USE nacos;\n{schema}\n"))?;
         command
-            .env("TMPDIR", &temporary)
-            .args(["--no-defaults", &format!("--bind-address={host}"), "--skip-name-resolve", &user])
-            .args([format!("--port={port}"), format!("--datadir={}", path("data"))])
-            .args([format!("--socket={}", path("socket")), format!("--init-file={}", path("setup.sql"))])
             .arg(format!("--default-time-zone={}", setup.database_zone))
-            .args(serving)
-            .args(options.access.administrator.map(|_| format!("--max-allowed-packet={}", dump::STATEMENT_BYTES_MAX)))
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
+            .args(options.access.administrator.map(|_| format!("--max-allowed-packet={}", dump::STATEMENT_BYTES_MAX)));
         let mut process = Running::spawn(command, &guard)?;
         let begun = Instant::now();
         while TcpStream::connect((host, port)).is_err() {
@@ -193,16 +167,9 @@ async fn schema_of(version: &str, options: &LaunchOptions) -> Result<String> {
 /// The program of MySQL 8. The package of MariaDB has one of the same name.
 fn mysqld() -> Result<PathBuf> {
     let named = std::env::var_os(MYSQLD_VARIABLE).map(PathBuf::from);
-    let found = named.or_else(|| program("mysqld").ok());
+    let found = named.or_else(|| find_program("mysqld").ok());
     let is_mysql = |it: &PathBuf| java::ask(it, &["--version"]).is_ok_and(|said| !said.contains("MariaDB"));
     found
         .filter(is_mysql)
         .with_context(|| format!("MySQL was not found on this machine; set {MYSQLD_VARIABLE} to the path of mysqld"))
-}
-
-pub(crate) fn program(name: &str) -> Result<PathBuf> {
-    let found = FOLDERS.iter().map(|folder| Path::new(folder).join(name)).find(|path| path.exists());
-    found.with_context(|| {
-        format!("{name} was not found on this machine; install MariaDB (on Debian, the package mariadb-server)")
-    })
 }

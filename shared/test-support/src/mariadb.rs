@@ -1,10 +1,11 @@
 //! A real MariaDB for tests that need one; they are skipped where it is not installed, or fail with
 //! `TANDEM_REQUIRE_DATABASE=1`. If `TANDEM_MYSQLD` names the program of MySQL 8, that takes its place.
 
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::PathBuf;
+use std::process::{Child, Command};
 
 use mysql_async::prelude::Queryable as _;
+use tandem_mariadb::{MYSQLD_VARIABLE, PrivateServer, Programs};
 
 use crate::installed::install_or_copy;
 use crate::process::{Signal, ports, send_signal};
@@ -14,6 +15,9 @@ use crate::{Need, skip};
 /// The usual redo log has 96 MiB, which every test would copy.
 const SMALL_LOG: &str = "--loose-innodb-log-file-size=16M";
 
+const SETUP: &str =
+    "CREATE USER 'probe'@'%' IDENTIFIED BY 'secret';\nCREATE DATABASE nacos;\nGRANT ALL ON nacos.* TO 'probe'@'%';\n";
+
 /// A MariaDB of our own on a free port, killed when dropped. The user `probe` with the password `secret` may change the
 /// database `nacos`, which is empty.
 pub struct MariaDb {
@@ -21,7 +25,8 @@ pub struct MariaDb {
     command: Command,
     /// Its port at 127.0.0.1.
     pub port: u16,
-    dir: tempfile::TempDir,
+    socket: PathBuf,
+    _dir: tempfile::TempDir,
 }
 
 impl Drop for MariaDb {
@@ -45,54 +50,23 @@ impl MariaDb {
     }
 
     fn start_with(flags: &[&str]) -> Option<Self> {
-        let found = |name: &str| {
-            let mut places = ["/usr/sbin", "/usr/bin", "/usr/local/bin"].iter().map(|dir| Path::new(dir).join(name));
-            places.find(|path| path.exists()).or_else(|| missing(&format!("{name} (Debian: mariadb-server)")))
-        };
-        let (install, daemon, empty): (_, _, &[&str]) = match std::env::var_os("TANDEM_MYSQLD").map(PathBuf::from) {
-            Some(mysqld) => (mysqld.clone(), mysqld, &["--initialize-insecure"]),
-            None => (
-                found("mariadb-install-db")?,
-                found("mariadbd")?,
-                &["--auth-root-authentication-method=normal", "--skip-test-db"],
-            ),
+        let programs = match std::env::var_os(MYSQLD_VARIABLE) {
+            Some(mysqld) => Programs::of_mysql(mysqld.into()),
+            None => Programs::of_mariadb().inspect_err(|error| skip(Need::Database, error.to_string())).ok()?,
         };
         let dir = tempfile::tempdir().unwrap();
-        let data = dir.path().join("data");
-        let user = String::from_utf8(Command::new("id").arg("-un").output().unwrap().stdout).unwrap();
-        // A starting MariaDB removes the temporary files of all others in this folder.
-        let temporary = dir.path().join("tmp");
-        std::fs::create_dir(&temporary).unwrap();
-        let mut installer = Command::new(install);
-        installer
-            .env("TMPDIR", &temporary)
-            .arg("--no-defaults")
-            .args(empty)
-            .arg(SMALL_LOG)
-            .arg(format!("--datadir={}", data.display()))
-            .arg(format!("--user={}", user.trim()));
-        install_or_copy(&mut installer, &data);
-        let init = dir.path().join("init.sql");
-        let made = "CREATE USER 'probe'@'%' IDENTIFIED BY 'secret';\nCREATE DATABASE nacos;\nGRANT ALL ON nacos.* TO 'probe'@'%';\n";
-        std::fs::write(&init, made).unwrap();
+        let server = PrivateServer::new(programs, dir.path()).unwrap();
+        install_or_copy(server.installer().arg(SMALL_LOG), &server.data_directory());
         let [port] = ports();
-        let mut command = Command::new(daemon);
+        let mut command = server.server(([127, 0, 0, 1], port).into(), SETUP).unwrap();
         command
-            .env("TMPDIR", &temporary)
-            .args(["--no-defaults", "--bind-address=127.0.0.1", "--skip-name-resolve", "--innodb-buffer-pool-size=16M"])
+            .arg("--innodb-buffer-pool-size=16M")
             // Dozens of nodes may share one server.
-            .args(["--loose-mysqlx=OFF", "--max-connections=1000"])
+            .arg("--max-connections=1000")
             // A commit outlasts the kill of the server without a wait for the disk.
             .args([SMALL_LOG, "--innodb-flush-log-at-trx-commit=2"])
-            .args(flags)
-            .arg(format!("--datadir={}", data.display()))
-            .arg(format!("--user={}", user.trim()))
-            .arg(format!("--port={port}"))
-            .arg(format!("--socket={}", dir.path().join("s").display()))
-            .arg(format!("--init-file={}", init.display()))
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        Some(MariaDb { process: command.spawn().unwrap(), command, port, dir })
+            .args(flags);
+        Some(MariaDb { process: command.spawn().unwrap(), command, port, socket: server.socket(), _dir: dir })
     }
 
     /// Kills the server and starts it again.
@@ -119,7 +93,7 @@ impl MariaDb {
 
     /// As [`MariaDb::sql`], in a runtime.
     pub async fn rows(&self, sql: &str) -> String {
-        let socket = self.dir.path().join("s").display().to_string();
+        let socket = self.socket.display().to_string();
         let options = mysql_async::OptsBuilder::default().socket(Some(socket)).user(Some("root"));
         let mut connection = eventually_ok(PATIENCE, async || mysql_async::Conn::new(options.clone()).await).await;
         let mut result = connection.query_iter(sql).await.unwrap();

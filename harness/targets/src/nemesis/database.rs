@@ -79,7 +79,7 @@ fn dump_file(database: &MariaDb) -> PathBuf {
 }
 
 fn client(name: &str, database: &MariaDb) -> Result<Command> {
-    let mut command = Command::new(mariadb::program(name)?);
+    let mut command = Command::new(tandem_mariadb::find_program(name)?);
     command.args(["--no-defaults", "--user=tandem", "--password=tandem"]);
     command.args([format!("--host={}", database.address.ip()), format!("--port={}", database.address.port())]);
     command.arg("nacos").stdin(Stdio::null());
