@@ -91,6 +91,29 @@ impl Instance {
     }
 }
 
+/// What a client says about itself in each message.
+#[derive(Clone, Default)]
+pub struct Envelope {
+    /// The headers, such as `accessToken` and `app`.
+    pub headers: HashMap<String, String>,
+    /// The address that the client states as its own.
+    pub client_ip: String,
+}
+
+impl Envelope {
+    fn with_token(token: Option<&str>) -> Self {
+        let headers = token.map(|token| ("accessToken".to_owned(), token.to_owned())).into_iter().collect();
+        Envelope { headers, client_ip: String::new() }
+    }
+}
+
+/// Omits the headers, which may contain a token.
+impl fmt::Debug for Envelope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Envelope").field("client_ip", &self.client_ip).finish_non_exhaustive()
+    }
+}
+
 /// A message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
@@ -157,7 +180,7 @@ impl Message {
     /// The message as Protocol Buffers, without the prefix of gRPC.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        prost::Message::encode_to_vec(&self.payload(None))
+        prost::Message::encode_to_vec(&self.payload(Envelope::default()))
     }
 
     /// The reverse of [`Self::encode`]; `None` for bytes that are no message.
@@ -171,9 +194,8 @@ impl Message {
         Self { kind, json: payload.body.map(|it| it.value).unwrap_or_default() }
     }
 
-    fn payload(&self, token: Option<&str>) -> Payload {
-        let headers = token.map(|token| ("accessToken".to_owned(), token.to_owned())).into_iter().collect();
-        let metadata = Metadata { kind: self.kind.clone(), headers, ..Metadata::default() };
+    fn payload(&self, envelope: Envelope) -> Payload {
+        let metadata = Metadata { kind: self.kind.clone(), headers: envelope.headers, client_ip: envelope.client_ip };
         Payload { metadata: Some(metadata), body: Some(Any { value: self.json.clone() }) }
     }
 
@@ -302,7 +324,17 @@ impl GrpcClient {
 
     /// Sends a request and waits for the answer, at most for [`ASK_LIMIT`].
     pub fn ask<'a>(&'a self, question: &'a Message) -> Exchange<'a, Message, Status> {
-        Box::pin(self.ask_within(question, self.token.as_ref().map(|token| &*token.0), ASK_LIMIT))
+        self.ask_with(question, Envelope::with_token(self.token.as_ref().map(|token| &*token.0)), ASK_LIMIT)
+    }
+
+    /// Sends a request in this envelope, and waits for the answer until the time limit.
+    pub fn ask_with<'a>(
+        &'a self,
+        question: &'a Message,
+        envelope: Envelope,
+        limit: Duration,
+    ) -> Exchange<'a, Message, Status> {
+        Box::pin(self.ask_within(question, envelope, limit))
     }
 
     /// Sends a request to the node with this HTTP address, and gives the answer the form of an HTTP response.
@@ -313,7 +345,7 @@ impl GrpcClient {
         token: Option<&str>,
         limit: Duration,
     ) -> Result<Reply, ClientError> {
-        let status = match self.ask_within(question, token, limit).await {
+        let status = match self.ask_within(question, Envelope::with_token(token), limit).await {
             Ok(answer) => {
                 return Ok(Reply { status: answer.status().unwrap_or(500), body: answer.json, ..Reply::default() });
             }
@@ -326,13 +358,13 @@ impl GrpcClient {
         })
     }
 
-    async fn ask_within(&self, question: &Message, token: Option<&str>, limit: Duration) -> Result<Message, Status> {
+    async fn ask_within(&self, question: &Message, envelope: Envelope, limit: Duration) -> Result<Message, Status> {
         let answer = async {
             let mut grpc = Grpc::new(self.channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
             grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
             let path = PathAndQuery::from_static(REQUEST_PATH);
             let codec = ProstCodec::<Payload, Payload>::default();
-            grpc.unary(Request::new(question.payload(token)), path, codec).await
+            grpc.unary(Request::new(question.payload(envelope)), path, codec).await
         };
         let late = |_| Status::new(Code::DeadlineExceeded, format!("no response to {}", question.kind));
         Ok(Message::of(tokio::time::timeout(limit, answer).await.map_err(late)??.into_inner()))
@@ -342,8 +374,14 @@ impl GrpcClient {
     /// the server is awaited. `answers` says whether the client acknowledges what it receives.
     #[must_use]
     pub fn set_up(&self, about: &str, answers: bool) -> Stream {
+        self.set_up_with(about, Envelope::default(), answers)
+    }
+
+    /// As [`Self::set_up`], with an envelope for the `ConnectionSetupRequest`.
+    #[must_use]
+    pub fn set_up_with(&self, about: &str, envelope: Envelope, answers: bool) -> Stream {
         let (outgoing, queue) = mpsc::unbounded_channel();
-        let _ = outgoing.send(Message::new("ConnectionSetupRequest", about.to_owned()).payload(None));
+        let _ = outgoing.send(Message::new("ConnectionSetupRequest", about.to_owned()).payload(envelope));
         let channel = self.channel.clone();
         let beginning: Exchange<'static, _, _> = Box::pin(async move {
             let queue = futures::stream::unfold(queue, |mut queue| async { Some((queue.recv().await?, queue)) });
@@ -382,17 +420,39 @@ impl tower_service::Service<Uri> for Encrypted {
     }
 }
 
+/// Sends a client's own responses to the requests of the server.
+#[derive(Clone)]
+pub struct Responder(mpsc::UnboundedSender<Payload>);
+
+impl Responder {
+    /// Queues a response. It is lost if the stream has ended.
+    pub fn send(&self, response: &Message) {
+        let _ = self.0.send(response.payload(Envelope::default()));
+    }
+}
+
 impl Stream {
-    /// Receives the next request of the server and acknowledges it. `None` at the end of the connection.
-    pub async fn next(&mut self) -> Option<Message> {
+    /// Returns the sender for a client that chooses its responses itself.
+    #[must_use]
+    pub fn responder(&self) -> Responder {
+        Responder(self.outgoing.clone())
+    }
+
+    /// Sends the `ConnectionSetupRequest` if that has not happened, and waits until the server begins its response.
+    pub async fn begin(&mut self) {
         if let Some(beginning) = &mut self.beginning {
             let begun = beginning.await;
             self.beginning = None;
             self.incoming = begun.ok();
         }
+    }
+
+    /// Receives the next request of the server and acknowledges it. `None` at the end of the connection.
+    pub async fn next(&mut self) -> Option<Message> {
+        self.begin().await;
         let told = Message::of(self.incoming.as_mut()?.message().await.ok()??);
         if self.answers && told.kind != "SetupAckRequest" {
-            let _ = self.outgoing.send(told.acknowledgement().payload(None));
+            let _ = self.outgoing.send(told.acknowledgement().payload(Envelope::default()));
         }
         Some(told)
     }

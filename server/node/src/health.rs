@@ -20,7 +20,7 @@ use tandem_common::telemetry::metrics;
 use tandem_common::{certificates, clock};
 use tandem_persistent::member::{RaftHost, leader_of};
 use tokio::time::Instant;
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 
 use super::Node;
 
@@ -102,6 +102,7 @@ struct Watch {
     unreadable: Lasting,
     stale_rights: Lasting,
     own_fault: Lasting,
+    shared_fault: Lasting,
 }
 
 impl Node {
@@ -173,6 +174,10 @@ impl Node {
         let has_majority_elsewhere = self.health.has_majority_elsewhere.load(Ordering::Relaxed);
         let own_fault = found.iter().find(|(alarm, _)| is_own_fault(**alarm, &peers, has_majority_elsewhere));
         let has_lasted = watch.own_fault.has_lasted(own_fault.is_some(), settling);
+        let is_shared_fault = own_fault.is_none() && found.contains_key(&Storage);
+        if watch.shared_fault.has_lasted(is_shared_fault, settling) {
+            debug!("this node keeps its clients, because most other members cannot store data either");
+        }
         let shedding = own_fault.filter(|(alarm, _)| has_lasted || **alarm == CutOff).map(|(_, why)| why.clone());
         match (self.health.is_shedding.swap(shedding.is_some(), Ordering::Relaxed), &shedding) {
             (false, Some(why)) => {

@@ -263,7 +263,7 @@ fn pushes_end_when_their_login_would_be_refused() {
     let settings = |key: &str, is_on: bool| {
         format!("nacos.core.auth.plugin.nacos.token.secret.key={key}\nnacos.core.auth.enabled={is_on}")
     };
-    let mut node = Node::with(&["-Dtandem.grpc=true", PASSWORD]);
+    let mut node = Node::with(&[PASSWORD]);
     node.save("conf/application.properties", settings(KEY, false));
     node.start().until_ready();
     let subscribe = |api: &Api<'_>, app: &str| {

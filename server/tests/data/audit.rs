@@ -93,9 +93,7 @@ fn records_continue_after_a_rotation_and_no_log_has_a_control_character() {
     for format in ["text", "json"] {
         let hasty =
             ["initial-delay-ms=0", "period-time-ms=100"].map(|it| format!("-Dnacos.naming.empty-service.clean.{it}"));
-        let node = standalone_with(
-            [&hasty[..], &[format!("--log-format={format}"), "-Dtandem.grpc=true".to_owned()]].concat(),
-        );
+        let node = standalone_with([&hasty[..], &[format!("--log-format={format}")]].concat());
         node.publish("first", "x");
         node.until("it is recorded", |node| written(node).contains("config/first"));
         std::fs::remove_file(node.home.path().join("logs/audit-changes.jsonl")).unwrap();

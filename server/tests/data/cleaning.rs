@@ -1,8 +1,5 @@
 //! What an operator has set ends when the manual says, and only by the word of a node that knows the clients of a majority.
 
-use std::thread::sleep;
-use std::time::Duration;
-
 use serde_json::json;
 
 use super::clients::{Api, PASSWORD, Sdk, anybody, closed_node};
@@ -15,15 +12,13 @@ at_both_kinds!(
     the_services_of_a_member_that_nobody_can_call_move_to_the_others (nacos2 at night),
 );
 
-/// Settings outlast their instances by a second.
+/// Settings outlast their instances by a second, and the log shows when a node decides to keep them.
 const HASTY: [&str; 4] = [
-    "-Dtandem.grpc=true",
+    "--log-level=info,tandem_naming_service::cleaner=debug",
     "-Dnacos.naming.clean.expired-metadata.expired-time=1000",
     "-Dnacos.naming.empty-service.clean.initial-delay-ms=0",
     "-Dnacos.naming.empty-service.clean.period-time-ms=200",
 ];
-/// Longer than a node takes to believe the absence of a member's clients, and then to remove settings.
-const BEYOND_DOUBT: Duration = Duration::from_secs(25);
 
 /// Gives six services a client at this node, a threshold, and takes the instance offline.
 fn operate(node: &Node) -> Sdk {
@@ -63,7 +58,7 @@ fn a_member_without_the_clients_of_the_others_sheds_its_own_and_removes_nothing(
     nodes[2].until("it has forgotten the others' clients", |node| {
         !node.get("/v2/ns/catalog/instances?serviceName=s0&pageNo=1&pageSize=9").1.contains("10.0.0.1")
     });
-    sleep(BEYOND_DOUBT);
+    nodes[2].until("it has decided to keep the settings", |node| node.log().contains("data without instances is kept"));
     assert!(has_settings(&nodes[0]) && nodes.iter().all(Node::is_ready));
     relays[..3].iter().for_each(Relay::switch);
     for node in &nodes {

@@ -1,7 +1,7 @@
 //! Users of a node with authentication, over HTTP and gRPC.
 
 #[allow(dead_code, reason = "the other test program uses the rest")]
-#[path = "../integration/grpc/client.rs"]
+#[path = "../support/grpc_client.rs"]
 pub(super) mod grpc;
 
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use crate::node::{FORM, KEY, Node, standalone_with};
 /// The flags for authentication and gRPC.
 pub(super) fn closing(more: &[&str]) -> Vec<String> {
     let key = format!("-Dnacos.core.auth.default.token.secret.key={KEY}");
-    let flags = ["-Dnacos.core.auth.enabled=true", "-Dtandem.grpc=true", &key];
+    let flags = ["-Dnacos.core.auth.enabled=true", &key];
     flags.iter().chain(more).map(|flag| flag.to_string()).collect()
 }
 

@@ -85,7 +85,7 @@ fn without_the_cache_of_rights_discovery_goes_on_while_the_database_hangs() {
 #[test]
 fn a_publication_whose_client_gives_up_runs_to_its_end() {
     let Some(server) = MariaDb::start() else { return };
-    let node = standalone_with([on_mysql(&server, "nacos"), vec!["-Dtandem.grpc=true".to_owned()]].concat());
+    let node = standalone_with(on_mysql(&server, "nacos"));
     node.publish("app", "first");
     let sdk = Sdk::connect(&Api { node: &node, token: String::new() }, "shop");
     server.pause(true);
@@ -178,7 +178,8 @@ fn the_second_server_takes_over_with_the_first_user_and_a_named_zone() {
 #[test]
 fn changes_by_others_are_found() {
     let Some(server) = MariaDb::start() else { return };
-    let [node, other] = [(); 2].map(|()| standalone_with(on_mysql(&server, "nacos")));
+    let flags = [on_mysql(&server, "nacos"), vec!["--log-level=info,tandem_config=debug".to_owned()]].concat();
+    let [node, other] = [(); 2].map(|()| standalone_with(flags.clone()));
     node.publish("app", "old");
     server.sql("UPDATE nacos.config_info SET content = 'edited'");
     assert_eq!(node.send("POST /v1/cs/ops/localCache", "").0, 200);
@@ -187,7 +188,7 @@ fn changes_by_others_are_found() {
     // The other node sees the entry of the history, and cannot read the configuration yet.
     server.sql("RENAME TABLE nacos.config_info_tag TO nacos.away");
     node.publish("app", "unread");
-    thread::sleep(Duration::from_secs(2));
+    other.until("its read has failed", |other| other.log().contains("a changed configuration cannot be read yet"));
     server.sql("RENAME TABLE nacos.away TO nacos.config_info_tag");
     other.until_serves("app", "unread");
 

@@ -8,9 +8,8 @@ use serde_json::{Value, json};
 use tandem_test_support::mariadb::MariaDb;
 
 use super::clients::{Api, PASSWORD, Sdk, closed_node, encoded};
-use super::locks::GRPC;
 use super::moving::on_mysql;
-use super::node::{Node, standalone_with};
+use super::node::{Node, standalone, standalone_with};
 
 /// The values of optional parameters by their names.
 type Fields = BTreeMap<&'static str, String>;
@@ -158,7 +157,7 @@ fn copies_are_whole(node: &Node) {
 
 #[test]
 fn a_configuration_keeps_what_a_publish_does_not_name() {
-    let node = standalone_with(vec![GRPC.to_owned()]);
+    let node = standalone();
     configurations_keep_their_attributes(&node);
     copies_are_whole(&node);
 }
@@ -166,7 +165,7 @@ fn a_configuration_keeps_what_a_publish_does_not_name() {
 #[test]
 fn so_it_does_on_mysql() {
     let Some(server) = MariaDb::start() else { return };
-    let node = standalone_with([on_mysql(&server, "nacos"), vec![GRPC.to_owned()]].concat());
+    let node = standalone_with(on_mysql(&server, "nacos"));
     configurations_keep_their_attributes(&node);
     copies_are_whole(&node);
 }
@@ -184,7 +183,7 @@ fn instances_services_clusters_and_namespaces_keep_what_an_edit_does_not_name() 
     const BATCHES: [&str; 3] =
         ["/v1/ns/instance/metadata/batch", "/v2/ns/instance/metadata/batch", "/v3/admin/ns/instance/metadata/batch"];
     for version in ["1.4", "2.3"] {
-        let node = standalone_with(vec![format!("-Dtandem.compat={version}"), GRPC.to_owned()]);
+        let node = standalone_with(vec![format!("-Dtandem.compat={version}")]);
         let sdk = sdk(&node);
         for (number, route) in EDITS.into_iter().chain(BATCHES).enumerate() {
             for is_persistent in [false, true] {

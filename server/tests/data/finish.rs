@@ -83,7 +83,7 @@ async fn connect(nodes: &[Node], ports: std::ops::Range<u16>) -> Vec<Client> {
 fn under_load_no_write_is_lost_and_no_list_lacks_a_client() {
     let _cores = LOAD.write();
     let Some(server) = MariaDb::start() else { return };
-    let flags = [on_mysql(&server, "nacos2"), [STATED, "-Dtandem.grpc=true"].map(str::to_owned).into()].concat();
+    let flags = [on_mysql(&server, "nacos2"), vec![STATED.to_owned()]].concat();
     let mut nodes = std::array::from_fn::<_, 3, _>(|_| Node { flags: flags.clone(), ..Node::new() });
     start_cluster(&mut nodes);
     [1, 2].into_iter().for_each(|port| fill(&nodes[0], port));

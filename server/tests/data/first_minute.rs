@@ -6,7 +6,7 @@ use std::process::Command;
 use tandem_test_support::process::Process;
 
 use super::clients::{Api, Sdk};
-use super::node::{KEY, Node, PROGRAM, cluster, standalone_with};
+use super::node::{KEY, Node, PROGRAM, cluster, standalone, standalone_with};
 
 #[test]
 fn a_node_without_settings_serves_this_machine_and_gets_logins_by_one_command() {
@@ -50,7 +50,7 @@ fn a_node_without_settings_serves_this_machine_and_gets_logins_by_one_command() 
 
 #[test]
 fn clients_that_log_in_already_are_not_locked_out() {
-    let node = standalone_with(vec!["-Dtandem.grpc=true".to_owned()]);
+    let node = standalone();
     node.save(
         "conf/application.properties",
         format!("nacos.core.auth.plugin.nacos.token.secret.key={KEY}\nnacos.core.auth.enabled=false"),

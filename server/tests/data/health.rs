@@ -7,7 +7,7 @@ use tandem_test_support::process::ports;
 use super::clients::{Api, Sdk};
 use super::kinds::Kind;
 use super::moving::on_mysql;
-use super::node::{AS_1_4, Node, cluster_with, files, list_members, standalone_with, start_cluster};
+use super::node::{AS_1_4, Node, cluster, cluster_with, files, list_members, standalone_with, start_cluster};
 use super::relay::Relay;
 
 at_both_kinds!(
@@ -15,7 +15,6 @@ at_both_kinds!(
     without_a_quorum_the_last_member_stays_ready_and_discovers
 );
 
-const GRPC: &str = "-Dtandem.grpc=true";
 /// The readiness probe of the chart and the image.
 const PROBE: &str = "/v1/console/health/readiness?exclude=database";
 
@@ -64,7 +63,7 @@ fn try_persistent(node: &Node, mark: &str) -> u16 {
 }
 
 fn a_member_that_is_cut_off_sheds_its_clients_and_returns(kind: &Kind) {
-    let (nodes, [raft, _others @ ..]) = relayed_cluster(kind, &[GRPC]);
+    let (nodes, [raft, _others @ ..]) = relayed_cluster(kind, &[""; 0]);
     let [other, _, behind] = &nodes;
     other.store("app", "old");
     behind.until_stored("app", "old");
@@ -115,7 +114,7 @@ fn with_a_database_server_configurations_need_neither_raft_nor_disk() {
 }
 
 fn without_a_quorum_the_last_member_stays_ready_and_discovers(kind: &Kind) {
-    let [last, lost, also_lost] = kind.cluster_with(&[GRPC]);
+    let [last, lost, also_lost] = kind.cluster();
     last.store("app", "kept");
     drop((lost, also_lost));
     shows(&last, "no_quorum", "no quorum");
@@ -130,7 +129,7 @@ fn without_a_quorum_the_last_member_stays_ready_and_discovers(kind: &Kind) {
 
 #[test]
 fn when_all_disks_are_full_all_members_stay_ready_and_discover() {
-    let nodes = cluster_with(&[GRPC]);
+    let nodes = cluster_with(&["--log-level=info,tandem_node::health=debug"]);
     nodes[0].publish("app", "kept");
     for node in &nodes {
         node.until_serves("app", "kept");
@@ -139,9 +138,8 @@ fn when_all_disks_are_full_all_members_stay_ready_and_discover() {
     }
     nodes[0].try_publish("other", "too much");
     nodes.iter().for_each(|node| shows(node, "storage", "cannot apply changes"));
-    // Longer than a member takes to shed its clients.
-    std::thread::sleep(std::time::Duration::from_secs(7));
     for node in &nodes {
+        node.until("it has decided to keep its clients", |node| node.log().contains("this node keeps its clients"));
         assert_eq!((node.get(PROBE).0, node.read("app").1.as_str()), (200, "kept"), "{}", node.log());
         discovers(node, &format!("orders{}", node.port));
     }
@@ -157,7 +155,7 @@ fn a_member_without_the_database_leaves_the_service_only_while_the_others_have_i
     let relays = ports.map(|port| Relay::open(port, server.port));
     let mut nodes = ports.map(|port| {
         let url = format!("-Ddb.url.0=jdbc:mysql://127.0.0.1:{port}/nacos?connectTimeout=1000&socketTimeout=2000");
-        Node { flags: [on_mysql(&server, "nacos"), vec![url, GRPC.to_owned()]].concat(), ..Node::new() }
+        Node { flags: [on_mysql(&server, "nacos"), vec![url]].concat(), ..Node::new() }
     });
     start_cluster(&mut nodes);
     nodes[0].publish("app", "kept");
@@ -207,7 +205,7 @@ fn the_manual_and_the_alert_rules_name_series_that_a_node_has() {
 
 #[test]
 fn the_series_of_a_removed_member_go() {
-    let mut nodes = cluster_with(&[GRPC]);
+    let mut nodes = cluster();
     let (label, sdk) = (format!(r#"peer="127.0.0.1:{}""#, nodes[2].port), Sdk::connect(&anybody(&nodes[0]), "shop"));
     sdk.register("", "web", "10.0.0.1", json!({}));
     nodes[0].until("it has them", |node| node.get("/actuator/prometheus").1.contains(&label));

@@ -15,8 +15,6 @@ at_both_kinds!(
 
 /// So many that every member owns one, whether services or addresses have owners.
 const INSTANCES: usize = 40;
-/// More than the time until the first check of a cluster.
-const FIRST_CHECK: Duration = Duration::from_secs(8);
 /// How long the result of a check waits for a leader.
 const LEADER_WAIT: Duration = Duration::from_secs(8);
 
@@ -65,7 +63,8 @@ fn a_member_that_starts_with_old_settings_checks_nothing(kind: &Kind) {
     let new_checks = || listeners.iter().map(|it| it.incoming().map_while(Result::ok).count()).sum::<usize>();
     new_checks();
     nodes[2].start();
-    std::thread::sleep(FIRST_CHECK);
+    // A starting node raises this alarm after 15 s, and the first check of a cluster is due within 8 s.
+    nodes[2].until("it misses the quorum", |node| node.log().contains("no_quorum"));
     assert_eq!(new_checks(), 0, "{}", nodes[2].log());
 }
 

@@ -1,9 +1,11 @@
 //! The kinds of cluster that one suite of tests holds to the same guarantees.
 
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use tandem_persistent::disk::folder::Folder;
 use tandem_test_support::mariadb::MariaDb;
 
 use super::moving::on_mysql;
@@ -78,6 +80,23 @@ impl Kind {
 impl Node {
     pub(super) fn is_of_nacos_2(&self) -> bool {
         self.flags.iter().any(|flag| flag == STATED)
+    }
+
+    /// The folder of all its Raft groups.
+    pub(super) fn groups(&self) -> PathBuf {
+        let own = Folder::of_home(self.home.path()).path().to_owned();
+        if self.is_of_nacos_2() { self.data().join("protocol/tandem") } else { own }
+    }
+
+    /// The folder of the group with the [stored](Node::store) values.
+    pub(super) fn folder(&self) -> PathBuf {
+        if self.is_of_nacos_2() { self.groups().join("naming_persistent_service_v2") } else { self.groups() }
+    }
+
+    /// The folders of its snapshots, the newest last.
+    pub(super) fn snapshots(&self) -> Vec<PathBuf> {
+        let archive = tandem_raft::snapshot::Archive::at(self.folder().join("snapshot"));
+        archive.indices().unwrap().into_iter().map(|index| archive.place(index)).collect()
     }
 
     pub(super) fn try_store(&self, name: &str, value: &str) -> u16 {

@@ -10,9 +10,8 @@ use tandem_test_support::mariadb::MariaDb;
 use super::clients::{Api, PASSWORD, Sdk, closed_node};
 use super::finish::until_finished;
 use super::moving::on_mysql;
-use super::node::{KEY, Node, cluster_with, standalone_with, start_cluster};
+use super::node::{KEY, Node, cluster, cluster_with, standalone_with, start_cluster};
 
-pub(super) const GRPC: &str = "-Dtandem.grpc=true";
 const LONG_MS: i64 = 1_000_000;
 
 fn sdk(node: &Node) -> Sdk {
@@ -41,8 +40,7 @@ pub(super) fn served_sdk(node: &Node) -> Sdk {
 
 fn cluster_of(version: &str, server: &MariaDb) -> [Node; 3] {
     let key = format!("-Dnacos.core.auth.plugin.nacos.token.secret.key={KEY}");
-    let flags =
-        [on_mysql(server, "locks"), vec![format!("-Dtandem.cluster.nacos={version}"), GRPC.to_owned(), key]].concat();
+    let flags = [on_mysql(server, "locks"), vec![format!("-Dtandem.cluster.nacos={version}"), key]].concat();
     let mut nodes = std::array::from_fn(|_| Node { flags: flags.clone(), ..Node::new() });
     start_cluster(&mut nodes);
     nodes
@@ -76,7 +74,7 @@ fn one_client_holds_a_lock_across_kills(nodes: &mut [Node; 3]) {
 
 #[test]
 fn a_cluster_grants_a_lock_once_and_keeps_it() {
-    one_client_holds_a_lock_across_kills(&mut cluster_with(&[GRPC]));
+    one_client_holds_a_lock_across_kills(&mut cluster());
 }
 
 #[test]
@@ -103,7 +101,7 @@ fn a_cluster_of_nacos_2_has_none() {
 
 #[test]
 fn the_settings_bound_the_time_and_a_wrong_request_takes_no_lock() {
-    let times = ["-Dnacos.lock.default_expire_time=1000000", "-Dnacos.lock.max_expire_time=50", GRPC];
+    let times = ["-Dnacos.lock.default_expire_time=1000000", "-Dnacos.lock.max_expire_time=50"];
     let node = standalone_with(times.map(str::to_owned).into());
     let sdk = served_sdk(&node);
     assert_eq!([acquire(&sdk, "default", -1), acquire(&sdk, "订单 \"1\"", i64::MAX)], [Some(true); 2]);
@@ -155,7 +153,7 @@ fn a_lock_needs_a_login_and_no_permission() {
 #[test]
 fn a_late_release_frees_no_lock_unless_hand_overs_are_allowed() {
     for is_allowed in [false, true] {
-        let node = standalone_with(vec![GRPC.to_owned(), format!("-Dtandem.lock.release-by-anybody={is_allowed}")]);
+        let node = standalone_with(vec![format!("-Dtandem.lock.release-by-anybody={is_allowed}")]);
         let (slow, next) = (served_sdk(&node), sdk(&node));
         let key = "00-00---000-NACOS_SWITCH_DOMAIN-000---00-00";
         assert_eq!(acquire(&slow, key, 100), Some(true));
@@ -167,7 +165,7 @@ fn a_late_release_frees_no_lock_unless_hand_overs_are_allowed() {
 
 #[test]
 fn the_time_of_a_lock_counts_from_its_grant() {
-    let nodes = cluster_with(&[GRPC]);
+    let nodes = cluster();
     nodes[0].until("one leads", |_| nodes.iter().any(Node::leads));
     let (leader, followers): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.leads());
     let clients = [(); 5].map(|()| served_sdk(leader[0]));
@@ -200,7 +198,7 @@ fn depth(sdk: &Sdk, operation: &str, lock_type: &str, owner: &str) -> Option<u64
 
 #[test]
 fn an_owner_keeps_its_entries_across_restarts_and_a_waiter_is_told() {
-    let mut nodes = cluster_with(&[GRPC]);
+    let mut nodes = cluster();
     let clients = nodes.each_ref().map(served_sdk);
     assert_eq!(clients.each_ref().map(|sdk| depth(sdk, "ACQUIRE", "REENTRANT", "a")), [1, 2, 3].map(Some));
     nodes.iter().for_each(Node::snapshot);
@@ -228,8 +226,7 @@ fn an_owner_keeps_its_entries_across_restarts_and_a_waiter_is_told() {
 
 #[test]
 fn a_refusal_is_counted_as_a_failure_and_logged_once() {
-    let node =
-        standalone_with(vec![GRPC.to_owned(), "-Dmanagement.endpoints.web.exposure.include=prometheus".to_owned()]);
+    let node = standalone_with(vec!["-Dmanagement.endpoints.web.exposure.include=prometheus".to_owned()]);
     let sdk = served_sdk(&node);
     for _ in 0..2 {
         assert_eq!(owned(&sdk, "ACQUIRE", "FAIR", "a")["success"], false);

@@ -50,6 +50,7 @@ mod moving;
 mod nacos2;
 mod named_targets;
 mod namespaces;
+#[path = "../support/node.rs"]
 mod node;
 mod operations;
 mod operators;

@@ -219,7 +219,7 @@ fn no_registration_fails_while_a_member_restarts_among_owners_of_addresses() {
 #[test]
 fn a_member_of_the_official_protocol_learns_that_the_client_of_a_dead_member_is_gone() {
     let Some(kind) = Kind::nacos2() else { return };
-    let mut nodes = kind.nodes(&["-Dtandem.grpc=true"]);
+    let mut nodes = kind.nodes(&[""; 0]);
     nodes[2].flags.push(WITHOUT_STREAM.to_owned());
     start_cluster(&mut nodes);
     move_and_deregister(&mut nodes);
@@ -237,7 +237,8 @@ fn an_official_member_is_reminded_of_offline_instances_as_soon_as_it_connects() 
         |node: &Node| files(&node.groups()).values().any(|file| file.windows(reminder.len()).any(|it| it == reminder));
     nodes[2].kill();
     for node in &nodes[..2] {
-        node.until("a member is down", |node| node.log().contains("from=Up to=Down"));
+        // A member that dies during a request is suspicious before it is down.
+        node.until("a member is down", |node| node.log().contains("to=Down"));
         assert!(!has_reminder(node));
     }
 
@@ -256,7 +257,7 @@ fn an_official_member_is_reminded_of_offline_instances_as_soon_as_it_connects() 
 #[test]
 fn instances_stay_while_the_members_change_their_protocol_back_and_forth() {
     let Some(kind) = Kind::nacos2() else { return };
-    let mut nodes = kind.cluster_with(&["-Dtandem.grpc=true"]);
+    let mut nodes = kind.cluster();
     let sdk = Sdk::connect(&Api { node: &nodes[0], token: String::new() }, "shop");
     sdk.register("", "web", "127.0.0.1", json!({}));
     let mut wanted = String::new();

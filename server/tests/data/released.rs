@@ -9,7 +9,7 @@ use tandem_test_support::mariadb::MariaDb;
 use zip::ZipArchive;
 
 use super::layouts::database_of;
-use super::locks::{GRPC, acquire, served_sdk};
+use super::locks::{acquire, served_sdk};
 use super::moving::on_mysql;
 use super::node::{AS_1_4, Node, list_members, text};
 
@@ -132,7 +132,7 @@ fn the_folders_of_all_releases_open_whole() {
 #[test]
 fn the_locks_and_the_backups_of_releases_open_whole() {
     for release in ["fcccfc17", "7834b002"] {
-        let mut node = Node::with(&[GRPC]);
+        let mut node = Node::new();
         let fixture = Fixture::unpack_at(&node, release);
         node.run(&["recover"]);
         node.start().until_ready();
@@ -178,7 +178,7 @@ fn opens_as_a_member_of_nacos_3(name: &str) {
     member.flags = database_of("3.1", &server);
     // The tables are not in the folder of a member, so another node gives them to the database server.
     Node { flags: member.flags.clone(), ..Node::new() }.run(&["restore", text(&backup), "--force"]);
-    member.flags.extend(ALL_ROUTES.into_iter().chain([GRPC]).map(str::to_owned));
+    member.flags.extend(ALL_ROUTES.map(str::to_owned));
     member.run(&["recover"]);
     list_members(std::slice::from_ref(&member));
     fixture.is_served_by(&mut member);

@@ -74,7 +74,7 @@ pub(super) fn move_and_deregister(nodes: &mut [Node; 3]) {
 }
 
 fn a_client_that_has_moved_from_a_dead_member_can_deregister(kind: &Kind) {
-    move_and_deregister(&mut kind.cluster_with(&["-Dtandem.grpc=true"]));
+    move_and_deregister(&mut kind.cluster());
 }
 
 fn members_have_one_id_and_compare_their_replicas(kind: &Kind) {

@@ -2,8 +2,6 @@
 //! (compat/recordings/1.4.1/config-api-observed.jsonl).
 
 use std::collections::HashMap;
-use std::io::Read as _;
-use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
 use regex::Regex;
@@ -17,11 +15,12 @@ use tandem_http_api::routes;
 use tandem_settings::auth::SigningKey;
 use tandem_settings::storage::StorageSettings;
 use tandem_test_support::mariadb::MariaDb;
-use tandem_test_support::process::{self, Process};
+use tandem_test_support::process;
 use tandem_test_support::wait::until;
 use url::form_urlencoded;
 
-use crate::config::{Cluster, mysql_flags};
+use crate::config::mysql_flags;
+use crate::node::{Node, cluster_with};
 use crate::wire::{Raw, Server};
 
 /// 32 bytes in Base64.
@@ -438,8 +437,9 @@ fn members_share_users(more: &[String]) {
         "-Dnacos.core.auth.caching.enabled=false",
         "-Dtandem.auth.password=first-word",
     ];
-    let cluster = Cluster::start(&own.into_iter().map(str::to_owned).chain(more.iter().cloned()).collect::<Vec<_>>());
-    let [first, second, third] = cluster.ports;
+    let nodes = cluster_with(&own.into_iter().map(str::to_owned).chain(more.iter().cloned()).collect::<Vec<_>>());
+    let ports = nodes.each_ref().map(|node| node.port);
+    let [first, second, third] = ports;
     let ask = |port, line: &str| process::ask(port, line).unwrap();
     for (path, asked) in [
         ("users", "username=u&password=p&accessToken="),
@@ -451,13 +451,13 @@ fn members_share_users(more: &[String]) {
     }
     until("the other member knows the user", || token(third, "u", "p").is_some());
     let token = token(third, "u", "p").unwrap();
-    for port in cluster.ports {
+    for port in ports {
         let line = format!("GET /nacos/v1/ns/service/list?pageNo=1&pageSize=1&accessToken={token}");
         until("every member knows the permission", || ask(port, &line).0 == 200);
     }
     // Some of the services have another owner, to which the member hands the request.
     for number in 0..10 {
-        for port in cluster.ports {
+        for port in ports {
             let line = format!("POST /nacos/v1/ns/instance?serviceName=s{number}&ip=10.0.0.1&port={port}");
             assert_eq!(ask(port, &line).0, 403, "{line}");
             let answer = ask(port, &format!("{line}&accessToken={token}"));
@@ -517,36 +517,21 @@ async fn no_other_spelling_leads_around_the_guard() {
     }
 }
 
-fn start(port: u16, home: &std::path::Path, defines: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_tandem-server"));
-    command.env_clear().args(["--mode", "standalone", "--ip", "127.0.0.1", "--port", &port.to_string(), "--home"]);
-    command.arg(home).args(defines).stdout(Stdio::piped()).stderr(Stdio::piped());
-    command
-}
-
 #[test]
 fn a_node_without_a_key_does_not_start() {
-    let home = tempfile::tempdir().unwrap();
-    let ended = start(1, home.path(), &["-Dnacos.core.auth.enabled=true"]).output().unwrap();
-    let said = String::from_utf8(ended.stderr).unwrap();
-    assert_eq!((ended.status.code(), said.lines().count()), (Some(2), 1), "{said}");
+    let said = Node::with(&["-Dnacos.core.auth.enabled=true"]).refusal().unwrap();
+    assert_eq!(said.lines().count(), 1, "{said}");
     assert!(said.contains("openssl rand -base64 32"), "{said}");
 }
 
 #[test]
 fn no_log_has_a_password_or_a_token() {
-    let home = tempfile::tempdir().unwrap();
-    let [port] = process::ports();
     let key = format!("-Dnacos.core.auth.default.token.secret.key={KEY}");
     let defines =
         ["-Dnacos.core.auth.enabled=true", &key, "-Dtandem.auth.password=initial-word", "--log-level", "trace"];
-    let mut node = Process(start(port, home.path(), &defines).spawn().unwrap());
-    let mut output = node.0.stdout.take().unwrap();
-    let log = std::thread::spawn(move || {
-        let mut log = String::new();
-        output.read_to_string(&mut log).unwrap();
-        log
-    });
+    let mut node = Node::with(&defines);
+    let port = node.port;
+    node.start();
     let ask = |line: &str| process::ask(port, line).unwrap_or_default();
     until("the node is ready", || ask("GET /nacos/v1/console/health/readiness").0 == 200);
     let first = token(port, "nacos", "initial-word").unwrap();
@@ -562,8 +547,8 @@ fn no_log_has_a_password_or_a_token() {
     }
     assert_eq!(ask("POST /nacos/v1/auth/login?username=nacos&password=guessed-word").0, 403);
     node.stop();
-    let log = log.join().unwrap();
-    let _again = Process(start(port, home.path(), &defines).stdout(Stdio::null()).spawn().unwrap());
+    let log = node.log();
+    node.start();
     until("the node is ready", || ask("GET /nacos/v1/console/health/readiness").0 == 200);
     assert_eq!(ask("POST /nacos/v1/auth/login?username=nacos&password=nacos").0, 403, "users outlast a restart");
     assert_eq!(ask("POST /nacos/v1/auth/login?username=nacos&password=changed-word").0, 200);

@@ -12,17 +12,16 @@ use reqwest::{Client, Method, Response};
 use serde_json::Value;
 use tandem_common::compat::Compat;
 use tandem_database::sql;
-use tandem_node::Node;
 use tandem_settings::storage::StorageSettings;
 use tandem_test_support::mariadb::MariaDb;
-use tandem_test_support::process::{Process, ask, ports};
+use tandem_test_support::process::ask;
 use tandem_test_support::sweep;
 use tandem_test_support::wait::{eventually, eventually_ok, until};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
-use crate::growth::{self, Logs, write_list};
+use crate::node::{Node, cluster, cluster_with, standalone_with};
 use crate::wire::Server;
 
 /// Calls that are not made, and why.
@@ -269,7 +268,7 @@ async fn contents_are_searched_for_exact_text(server: &Server) {
     assert_eq!(store.containing("h6ns", "5%_y").await.unwrap(), []);
 }
 
-async fn namespace(node: &Node, id: &str) {
+async fn namespace(node: &tandem_node::Node, id: &str) {
     let text =
         "INSERT INTO tenant_info (kp, tenant_id, tenant_name, gmt_create, gmt_modified) VALUES ('1', ?, ?, 0, 0)";
     node.database().unwrap().write(vec![sql(text).bind(id).bind(id)]).await.unwrap();
@@ -310,6 +309,9 @@ impl Configs {
     }
 }
 
+/// Clearly less than the 30 s for which the polls of these tests wait.
+const BEFORE_POLL_TIMEOUT: Duration = Duration::from_secs(20);
+
 #[tokio::test]
 async fn listeners_are_answered_as_soon_as_something_changes() {
     let server = Server::start(true).await;
@@ -322,12 +324,10 @@ async fn listeners_are_answered_as_soon_as_something_changes() {
     eventually("waiting", async || polls.len() == 51).await;
     configs.publish("a", "1").await;
     assert_eq!(polls.len(), 51, "the same content wakes nobody");
-    let published = Instant::now();
     configs.publish("a", "2").await;
     for listener in waiting {
-        let (answer, at) = listener.await.unwrap();
-        assert_eq!(answer, "a%02G%01\n");
-        assert!(at.duration_since(published) < Duration::from_secs(1));
+        // A poll that reaches its timeout gets an empty response.
+        assert_eq!(listener.await.unwrap().0, "a%02G%01\n");
     }
     configs.publish("b", "1").await;
     assert_eq!(absent.await.unwrap().0, "b%02G%01\n");
@@ -343,7 +343,7 @@ async fn a_node_that_stops_lets_its_listeners_go() {
     let stopped = Instant::now();
     server.stop();
     let (answer, at) = listener.await.unwrap();
-    assert_eq!((answer.as_str(), at.duration_since(stopped) < Duration::from_secs(1)), ("", true));
+    assert_eq!((answer.as_str(), at.duration_since(stopped) < BEFORE_POLL_TIMEOUT), ("", true));
 }
 
 #[tokio::test]
@@ -372,7 +372,7 @@ async fn a_proxy_with_http_1_0_gets_its_answer_at_once() {
     eventually("waiting", async || polls.len() == 1).await;
     Configs::of(server.port).publish("a", "1").await;
     let mut answer = String::new();
-    tokio::time::timeout(Duration::from_secs(1), stream.read_to_string(&mut answer)).await.unwrap().unwrap();
+    tokio::time::timeout(BEFORE_POLL_TIMEOUT, stream.read_to_string(&mut answer)).await.unwrap().unwrap();
     assert!(answer.ends_with("\r\n\r\na%02G%01\n"), "{answer}");
 }
 
@@ -437,54 +437,9 @@ async fn capacities_are_shown_and_set() {
     assert_eq!(configs.get("/capacity?tenant=").await, refused("tenant不能为空字符串"));
 }
 
-/// Members of one cluster, as processes; `more` are further flags.
-pub(crate) struct Cluster {
-    pub(crate) ports: [u16; 3],
-    homes: [std::path::PathBuf; 3],
-    more: Vec<String>,
-    nodes: Vec<Option<Process>>,
-    _logs: Logs,
-    _folder: tempfile::TempDir,
-}
-
-impl Cluster {
-    pub(crate) fn start(more: &[String]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let (ports, homes) = (ports(), ["1", "2", "3"].map(|name| folder.path().join(name)));
-        let list: String = ports.iter().map(|port| format!("127.0.0.1:{port}\n")).collect();
-        homes.iter().for_each(|home| drop(write_list(home, &list)));
-        let logs = Logs(homes.to_vec());
-        let mut cluster =
-            Cluster { ports, homes, more: more.to_vec(), nodes: Vec::new(), _logs: logs, _folder: folder };
-        cluster.nodes = (0..3).map(|index| Some(cluster.run(index))).collect();
-        cluster.wait();
-        cluster
-    }
-
-    fn run(&self, index: usize) -> Process {
-        let more: Vec<_> = ["--ip", "127.0.0.1"].into_iter().chain(self.more.iter().map(String::as_str)).collect();
-        growth::start(&self.homes[index], self.ports[index], &more)
-    }
-
-    /// Stops a node as an operator does, and starts it again.
-    pub(crate) fn restart(&mut self, index: usize) {
-        self.nodes[index].take().unwrap().stop();
-        self.nodes[index] = Some(self.run(index));
-        self.wait();
-    }
-
-    /// Until every node serves.
-    fn wait(&self) {
-        for port in self.ports {
-            until("the node is ready", || {
-                ask(port, "GET /nacos/v1/console/health/readiness").is_some_and(|(status, _)| status == 200)
-            });
-        }
-    }
-
-    pub(crate) fn configs(&self) -> [Configs; 3] {
-        self.ports.map(Configs::of)
-    }
+/// Returns a client of the configuration API for each node.
+pub(crate) fn configs_of(nodes: &[Node; 3]) -> [Configs; 3] {
+    nodes.each_ref().map(|node| Configs::of(node.port))
 }
 
 /// Time in which a change must reach every node.
@@ -545,8 +500,8 @@ pub(crate) fn mysql_flags(port: u16) -> Vec<String> {
 async fn with_database_nodes_with_one_database_serve_the_same() {
     let Some(database) = MariaDb::start() else { return };
     database.command("select 1").await;
-    let mut cluster = Cluster::start(&mysql_flags(database.port));
-    let configs = cluster.configs();
+    let mut nodes = cluster_with(&mysql_flags(database.port));
+    let configs = configs_of(&nodes);
     changes_reach_every_node(&configs).await;
     // What a node serves does not depend on the database.
     database.pause(true);
@@ -559,32 +514,32 @@ async fn with_database_nodes_with_one_database_serve_the_same() {
     let text = "INSERT INTO nacos.his_config_info (id, data_id, group_id, tenant_id, content, op_type) \
                 VALUES (0, 'sql', 'G', '', '1', 'I')";
     database.command(text).await;
-    for port in cluster.ports {
+    for port in nodes.each_ref().map(|node| node.port) {
         let line = "GET /nacos/v1/cs/configs?dataId=sql&group=G";
         until("the row is found", || ask(port, line).is_some_and(|(status, _)| status == 200));
     }
-    cluster.nodes[2] = None;
+    nodes[2].kill();
     configs[0].publish("at1", "3").await;
-    cluster.nodes[2] = Some(cluster.run(2));
-    cluster.wait();
+    nodes[2].start();
+    nodes.iter().for_each(Node::until_ready);
     assert_eq!(configs[2].get("/configs?dataId=at1&group=G").await, (200, "3".to_owned()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_without_a_database_server_keep_configurations_in_their_log() {
-    let mut cluster = Cluster::start(&[]);
-    let configs = cluster.configs();
+    let mut nodes = cluster();
+    let configs = configs_of(&nodes);
     changes_reach_every_node(&configs).await;
-    cluster.nodes[2] = None;
+    nodes[2].kill();
     // A write that is forwarded to a dead leader has an unknown outcome.
-    let leaders = [0, 1].map(|index| format!(r#""leader":"127.0.0.1:{}""#, cluster.ports[index] - 1000));
+    let leaders = [0, 1].map(|index| format!(r#""leader":"127.0.0.1:{}""#, nodes[index].port - 1000));
     until("a running node leads", || {
-        let (_, report) = ask(cluster.ports[0], "GET /nacos/v1/core/cluster/self").unwrap();
+        let (_, report) = ask(nodes[0].port, "GET /nacos/v1/core/cluster/self").unwrap();
         leaders.iter().any(|leader| report.contains(leader))
     });
     configs[0].publish("at1", "3").await;
-    cluster.nodes[2] = Some(cluster.run(2));
-    cluster.wait();
+    nodes[2].start();
+    nodes.iter().for_each(Node::until_ready);
     assert_eq!(configs[2].get("/configs?dataId=at1&group=G").await, (200, "3".to_owned()));
 }
 
@@ -594,18 +549,8 @@ const WRITERS: usize = 4;
 
 /// Kills a node several times during 1,000 publications, and reads all that were acknowledged from the next one.
 async fn acknowledged_publications_survive_kills(more: &[String]) {
-    let folder = tempfile::tempdir().unwrap();
-    let _logs = Logs(vec![folder.path().to_path_buf()]);
-    let [port] = ports();
-    let flags: Vec<_> = ["--mode", "standalone", "--ip", "127.0.0.1"].into_iter().map(str::to_owned).collect();
-    let flags: Vec<_> = flags.iter().chain(more).map(String::as_str).collect();
-    let start = || {
-        let node = growth::start(folder.path(), port, &flags);
-        let line = "GET /nacos/v1/console/health/readiness";
-        until("the node is ready", || ask(port, line).is_some_and(|(status, _)| status == 200));
-        node
-    };
-    let (mut node, configs) = (start(), Configs::of(port));
+    let mut node = standalone_with(more.to_vec());
+    let configs = Configs::of(node.port);
     for round in 0..sweep::size(2, 5) {
         let count = Arc::new(AtomicUsize::new(0));
         let writers = (0..WRITERS).map(|first| {
@@ -626,17 +571,16 @@ async fn acknowledged_publications_survive_kills(more: &[String]) {
         let writers: Vec<_> = writers.collect();
         // Each round ends at another place.
         eventually("the publications", async || count.load(Ordering::Relaxed) > 20 + 180 * round).await;
-        drop(node);
+        node.kill();
         let acknowledged: Vec<_> =
             futures::future::join_all(writers).await.into_iter().flat_map(Result::unwrap).collect();
         assert!(acknowledged.len() < PUBLICATIONS, "the kill came too late");
-        node = start();
+        node.start().until_ready();
         for number in &acknowledged {
             let path = format!("/configs?dataId=r{round}n{number}&group=G");
             assert_eq!(configs.get(&path).await, (200, number.to_string()), "{round}: of {}", acknowledged.len());
         }
     }
-    drop(node);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,35 +1,17 @@
 //! A node alone that is killed at any moment has every acknowledged persistent write when it comes back.
 
 use std::collections::BTreeSet;
-use std::path::Path;
-use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use tandem_test_support::process::{Process, ask, ports};
+use tandem_test_support::process::ask;
 use tandem_test_support::wait::until;
+
+use crate::node::Node;
 
 /// Kills; more of them with this variable.
 const ROUNDS: u32 = 8;
 const ROUNDS_VARIABLE: &str = "TANDEM_KILL_ROUNDS";
-
-fn start(home: &Path, port: u16) -> Process {
-    let port = port.to_string();
-    let own = ["-Dserver.address=127.0.0.1", "-Dtandem.log.level=warn"];
-    let child = Command::new(env!("CARGO_BIN_EXE_tandem-server"))
-        .args(["--mode", "standalone", "--ip", "127.0.0.1", "--port", &port, "--home"])
-        .arg(home)
-        .args(own)
-        .stdin(Stdio::null())
-        .spawn()
-        .unwrap();
-    Process(child)
-}
-
-fn wait_ready(port: u16) {
-    let line = "GET /nacos/v1/ns/service/list?pageNo=1&pageSize=1";
-    until("the node serves", || ask(port, line).is_some_and(|(status, _)| status == 200));
-}
 
 /// Writes one instance after the other until the node is gone; those that were acknowledged.
 fn write_on(port: u16, writer: u32, round: u32, count: &AtomicUsize) -> Vec<String> {
@@ -50,12 +32,11 @@ fn write_on(port: u16, writer: u32, round: u32, count: &AtomicUsize) -> Vec<Stri
 #[test]
 fn acknowledged_writes_survive_being_killed() {
     let rounds = std::env::var(ROUNDS_VARIABLE).ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(ROUNDS);
-    let home = tempfile::tempdir().unwrap();
-    let [port] = ports();
+    let mut node = Node::new();
+    let port = node.port;
     let mut acknowledged: [BTreeSet<String>; 3] = Default::default();
     for round in 0..rounds {
-        let node = start(home.path(), port);
-        wait_ready(port);
+        node.start().until_ready();
         for (writer, known) in acknowledged.iter().enumerate().filter(|(_, known)| !known.is_empty()) {
             let line = format!("GET /nacos/v1/ns/instance/list?serviceName=s{writer}");
             let (_, list) = ask(port, &line).unwrap();
@@ -69,7 +50,7 @@ fn acknowledged_writes_survive_being_killed() {
             until("ten writes are acknowledged", || count.load(Ordering::Relaxed) >= 10);
             // Each kill falls at another moment.
             std::thread::sleep(Duration::from_millis(100 + u64::from(round * 67 % 300)));
-            drop(node);
+            node.kill();
             writers.into_iter().map(|writer| writer.join().unwrap()).collect::<Vec<_>>()
         });
         for (known, written) in acknowledged.iter_mut().zip(written) {

@@ -205,16 +205,13 @@ async fn large_requests_wait_for_each_other_and_nobody_waits_for_them() {
     let turn = server.node.large_requests.clients.acquire().await.unwrap();
     let register = format!("POST {REGISTER}");
     let in_query = format!("{register}&metadata=a%3D{}", "x".repeat(100_000));
-    for (host, request, length, waits) in [
-        (2, &register, 100_000, true),
-        (3, &in_query, 0, true),
-        (2, &register, 1000, false),
-        // This host and members have turns of their own.
-        (1, &register, 100_000, false),
-    ] {
+    for (host, request, length) in [(2, &register, 100_000), (3, &in_query, 0)] {
         let answer = tokio::time::timeout(Duration::from_millis(500), send(&server, host, request, length)).await;
-        assert_eq!(answer.ok(), (!waits).then_some(200), "{length} bytes of host {host}");
+        assert!(answer.is_err(), "{length} bytes of host {host} did not wait");
     }
+    assert_eq!(send(&server, 2, &register, 1000).await, 200);
+    // This host and members have turns of their own.
+    assert_eq!(send(&server, 1, &register, 100_000).await, 200);
     drop(turn);
     assert_eq!(send(&server, 2, &register, 100_000).await, 200);
 }

@@ -19,6 +19,8 @@ mod limits;
 mod membership;
 mod metrics;
 mod naming_differences;
+#[path = "../support/node.rs"]
+mod node;
 mod old_release;
 mod peer_stream;
 mod permissions;

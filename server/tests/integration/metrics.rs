@@ -1,9 +1,9 @@
 //! A node shows the metrics that the manual lists, and those that the official dashboards read.
 
-use tandem_test_support::process::{ask, ports};
+use tandem_test_support::process::ask;
 use tandem_test_support::wait::until;
 
-use crate::growth::{start, write_list};
+use crate::node::cluster;
 
 const OFFICIAL: [&str; 22] = [
     "http_server_requests_seconds",
@@ -43,21 +43,16 @@ fn documented() -> Vec<&'static str> {
 
 #[test]
 fn a_busy_cluster_that_loses_a_node_shows_every_documented_metric() {
-    let (home, ports) = (tempfile::tempdir().unwrap(), ports::<3>());
-    let members: String = ports.iter().map(|port| format!("127.0.0.1:{port}\n")).collect();
-    let mut nodes = Vec::from(ports.map(|port| {
-        let home = home.path().join(port.to_string());
-        write_list(&home, &members);
-        start(&home, port, &["--ip", "127.0.0.1", "-Dmanagement.endpoints.web.exposure.include=*"])
-    }));
+    let mut nodes = Vec::from(cluster());
+    let port = nodes[0].port;
     let mut round = 0;
     let mut until_shown = |names: &[&str]| {
         until(format!("the metrics {names:?}"), || {
             round += 1;
             let instance = format!("serviceName=s{round}&ip=127.0.0.1&port=80");
-            ask(ports[0], &format!("POST /nacos/v1/ns/instance?{instance}"));
-            ask(ports[0], &format!("PUT /nacos/v1/ns/instance/beat?{instance}"));
-            let (_, text) = ask(ports[0], "GET /nacos/actuator/prometheus").unwrap_or_default();
+            ask(port, &format!("POST /nacos/v1/ns/instance?{instance}"));
+            ask(port, &format!("PUT /nacos/v1/ns/instance/beat?{instance}"));
+            let (_, text) = ask(port, "GET /nacos/actuator/prometheus").unwrap_or_default();
             let shown: Vec<&str> = text.lines().filter_map(|line| line.split(['{', ' ']).next()).collect();
             // A histogram has lines of several names.
             names.iter().all(|name| shown.contains(name) || shown.contains(&&*format!("{name}_count")))

@@ -2,20 +2,20 @@
 //! the messages to such a member.
 
 use serde_json::json;
-use tandem_test_support::process::{ask, async_listener, ports};
+use tandem_test_support::process::{ask, async_listener};
 use tandem_test_support::wait::eventually;
 
-use crate::growth::{start, write_list};
+use crate::node::Node;
 
 #[tokio::test]
 async fn a_node_names_the_member_and_the_remedy_once() {
-    let home = tempfile::tempdir().unwrap();
-    let [port] = ports();
+    let mut node = Node::new();
+    let port = node.port;
     // The port stays open, so the member is not down while it reports.
     let listener = async_listener();
     let member = listener.local_addr().unwrap();
-    write_list(home.path(), &format!("127.0.0.1:{port}\n{member}\n"));
-    let _node = start(home.path(), port, &["--ip", "127.0.0.1", "-Dmanagement.endpoints.web.exposure.include=*"]);
+    node.save("conf/cluster.conf", format!("127.0.0.1:{port}\n{member}\n"));
+    node.start();
     let client = reqwest::Client::new();
     let report_until_alarm_is = async |version: &str, stream: &str, value: u8| {
         let info = json!({"tandem": version, "tandemStream": stream, "version": "1.4.1"});
@@ -35,7 +35,7 @@ async fn a_node_names_the_member_and_the_remedy_once() {
     }
     report_until_alarm_is("0.2.0", "6", 0).await;
 
-    let log = std::fs::read_to_string(home.path().join("log")).unwrap();
+    let log = node.log();
     let errors: Vec<_> = log.lines().filter(|line| line.contains("ERROR") && line.contains("before 0.2.0")).collect();
     assert_eq!(errors.len(), 1, "{log}");
     for part in [&member.to_string(), "to 0.2.0 first", "stop all nodes", "docs/upgrade.md"] {

@@ -11,6 +11,7 @@ use tandem_test_support::postgres::Postgres;
 
 use crate::auth;
 use crate::config::{self, mysql_flags};
+use crate::node::cluster_with;
 
 fn storage(flags: &[String]) -> StorageSettings {
     let words = ["tandem-server", "--home", "/nowhere", "--mode", "standalone", "--ip", "127.0.0.1"].map(str::to_owned);
@@ -45,6 +46,6 @@ async fn with_database_the_recordings_hold_on_mysql_with_tls() {
 #[ignore = "takes long; .ci/nightly runs it"]
 async fn nodes_on_one_postgresql_serve_the_same() {
     let Some(server) = Postgres::start() else { return };
-    let cluster = config::Cluster::start(&server.flags());
-    config::changes_reach_every_node(&cluster.configs()).await;
+    let nodes = cluster_with(&server.flags());
+    config::changes_reach_every_node(&config::configs_of(&nodes)).await;
 }

@@ -71,6 +71,21 @@ pub async fn on_paused_clock<T>(work: impl Future<Output = T>) -> (T, Duration) 
     }
 }
 
+/// Makes tokio's paused clock advance by a millisecond whenever all tasks have waited for a millisecond.
+///
+/// The clock then counts only the time in which the nodes of a test are idle. A time limit is not used up by a busy
+/// machine, and a sleep of the test ends only after the nodes have handled all earlier timers. Call this at the start of
+/// a test with `start_paused = true`.
+pub fn count_only_idle_time() {
+    tokio::spawn(async {
+        loop {
+            // The kernel delivers packets in real time, so the paused clock must not run faster than that.
+            std::thread::sleep(PAUSE_MIN);
+            sleep(PAUSE_MIN).await;
+        }
+    });
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -60,7 +60,11 @@ impl Groups {
                 if asleep.elapsed() > STEADY || self.overrides.raft.status().leader.is_none() {
                     since = Instant::now();
                 }
-                rescue.is_steady.store(since.elapsed() > STEADY, Ordering::Relaxed);
+                let is_steady = since.elapsed() > STEADY;
+                let was_steady = rescue.is_steady.swap(is_steady, Ordering::Relaxed);
+                if is_steady && !was_steady {
+                    tracing::debug!("this node now restores the overrides that the log removes");
+                }
             }
         };
         let write = async {

@@ -62,7 +62,11 @@ impl<'a> Certainty<'a> {
     /// Whether shared data ends that has been without instances for `absent`, and ends after `needed`.
     pub(super) fn believes(&self, absent: Duration, needed: Duration, has_settings: bool) -> bool {
         let [majority, all] = self.lasted().map(|known| known.map(|known| known.min(absent)));
-        all >= Some(needed)
-            || majority >= Some(needed.saturating_add(if has_settings { SILENCE_MAX } else { Duration::ZERO }))
+        let wait_for_silent_members = if has_settings { SILENCE_MAX } else { Duration::ZERO };
+        let is_believed = all >= Some(needed) || majority >= Some(needed.saturating_add(wait_for_silent_members));
+        if !is_believed && absent > needed.saturating_add(SETTLING) {
+            tracing::debug!("data without instances is kept, because an unreachable member may have instances");
+        }
+        is_believed
     }
 }

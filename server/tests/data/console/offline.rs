@@ -60,7 +60,7 @@ fn an_instance_stays_offline_while_it_is_gone_and_its_service_has_ended(kind: &K
 
 /// In a cluster from Nacos 2.x, members write a removed layer again while its instance is registered.
 fn removing_the_changes_of_an_operator_lasts(kind: &Kind) {
-    let nodes = kind.cluster_with(&closing(&[PASSWORD]));
+    let nodes = kind.cluster_with(&closing(&[PASSWORD, "--log-level=info,tandem_nacos2::groups::rescue=debug"]));
     let api = Api::admin(&nodes[0]);
     let sdk = Sdk::connect(&api, "shop");
     sdk.register("public", "web", "10.0.0.1", json!({}));
@@ -69,8 +69,9 @@ fn removing_the_changes_of_an_operator_lasts(kind: &Kind) {
         nodes[0].until(form, |_| api.browse(&line, &format!("{form}&confirmed=yes")).0 == 303);
     };
     act("service", "do=offline&ip=10.0.0.1&port=8080&cluster=DEFAULT");
-    // They do so once they have followed a leader for five seconds.
-    std::thread::sleep(std::time::Duration::from_secs(6));
+    for node in nodes.iter().filter(|node| node.is_of_nacos_2()) {
+        node.until("it has followed a leader for a while", |node| node.log().contains("now restores the overrides"));
+    }
     act("instance", "do=hand-back");
     for node in &nodes {
         node.until("the instance is online", |node| api.at(node).hosts("", "web") == ["10.0.0.1 1.0"]);

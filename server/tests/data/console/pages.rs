@@ -169,7 +169,7 @@ fn markup_stays_text_on_every_page() {
 
 #[test]
 fn a_cluster_shows_its_members_and_every_member_takes_changes() {
-    let flags = ["-Dtandem.grpc=true".to_owned(), format!("-Dnacos.core.auth.default.token.secret.key={KEY}")];
+    let flags = [format!("-Dnacos.core.auth.default.token.secret.key={KEY}")];
     let mut nodes: [Node; 3] = std::array::from_fn(|_| Node { flags: flags.to_vec(), ..Node::new() });
     start_cluster(&mut nodes);
     let Some(mut tab) = Tab::open(&nodes[0]) else { return };

@@ -3,13 +3,13 @@
 use rustix::process::{Signal, kill_process};
 use serde_json::json;
 
-use super::{GRPC, LONG_MS, acquire, ask, depth, owned, release, served_sdk};
+use super::{LONG_MS, acquire, ask, depth, owned, release, served_sdk};
 use crate::clients::{Api, PASSWORD, Sdk, closed_node};
-use crate::node::{Node, cluster_with, standalone_with};
+use crate::node::{Node, cluster, cluster_with, standalone, standalone_with};
 
 #[test]
 fn a_new_connection_releases_a_lock_only_after_that_of_its_holder_has_ended() {
-    let mut nodes = cluster_with(&[GRPC]);
+    let mut nodes = cluster();
     let holder = served_sdk(&nodes[0]);
     for key in ["a", "b", "c"] {
         assert_eq!(acquire(&holder, key, LONG_MS), Some(true));
@@ -27,7 +27,7 @@ fn a_new_connection_releases_a_lock_only_after_that_of_its_holder_has_ended() {
 
 #[test]
 fn a_late_release_frees_no_lock_after_both_processes_have_reconnected() {
-    let mut node = standalone_with(vec![GRPC.to_owned()]);
+    let mut node = standalone();
     let (slow, next) = (served_sdk(&node), served_sdk(&node));
     assert_eq!(acquire(&slow, "a", 100), Some(true));
     node.until("the lock expires", |_| acquire(&next, "a", LONG_MS) == Some(true));
@@ -40,7 +40,7 @@ fn a_late_release_frees_no_lock_after_both_processes_have_reconnected() {
 
 #[test]
 fn a_renewal_outlasts_a_leader_that_hangs() {
-    let nodes = cluster_with(&[GRPC]);
+    let nodes = cluster();
     nodes[0].until("one leads", |_| nodes.iter().any(Node::leads));
     let (leaders, followers): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.leads());
     let holder = served_sdk(followers[0]);
@@ -56,7 +56,7 @@ fn a_renewal_outlasts_a_leader_that_hangs() {
 
 #[test]
 fn a_waiter_gets_a_notice_before_it_loses_its_place() {
-    let node = standalone_with(vec![GRPC.to_owned()]);
+    let node = standalone();
     let holder = served_sdk(&node);
     let mut waiter = served_sdk(&node);
     assert_eq!(depth(&holder, "ACQUIRE", "REENTRANT", "a"), Some(1));

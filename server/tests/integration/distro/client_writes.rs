@@ -3,7 +3,6 @@
 use super::raw::call;
 use super::*;
 
-const SOON: Duration = Duration::from_secs(1);
 const INSTANCE: &str = "/nacos/v1/ns/instance";
 
 fn query(id: &ServiceId, port: i32) -> String {
@@ -15,8 +14,9 @@ fn sees(cluster: &Cluster, node: usize, id: &ServiceId, ports: &[i32]) -> bool {
     seen(cluster.node(node), id).is_some_and(|list| list.iter().map(|(port, _)| *port).eq(ports.iter().copied()))
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_write_at_any_node_is_taken_by_the_owner_and_seen_by_all() {
+    count_only_idle_time();
     let cluster = Cluster::start(3).await;
     let id = cluster.service_of(2, "any");
     // D19: text/plain from the owner, JSON from the others.
@@ -33,8 +33,9 @@ async fn a_write_at_any_node_is_taken_by_the_owner_and_seen_by_all() {
 
 /// The official owner replicates a removal seconds later, or never if it dies. A new owner would otherwise restore the
 /// instance.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn deregistrations_at_an_official_owner_are_remembered_here() {
+    count_only_idle_time();
     let (official, _heads) = headers::listener().await;
     let (cluster, id) = headers::beside(&official).await;
     let (node, at) = (cluster.node(0), cluster.addresses[0]);
@@ -50,8 +51,9 @@ async fn deregistrations_at_an_official_owner_are_remembered_here() {
     assert!(sees(&cluster, 0, &id, &[2]));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn d22_forms_and_beats_are_forwarded_unchanged() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let id = cluster.service_of(1, "form");
     let name = id.name.strip_prefix("DEFAULT_GROUP@@").unwrap();
@@ -72,8 +74,9 @@ async fn d22_forms_and_beats_are_forwarded_unchanged() {
     assert_eq!((of(1), of(2)), (Some("中 &"), Some(large.as_str())));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn d20_d21_d23_d24_requests_that_cannot_be_forwarded() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let (id, at) = (cluster.service_of(1, "refused"), cluster.addresses[0]);
     let (status, content_type, body) = call(at, "POST", &query(&id, 1), &["User-Agent: Nacos-Server:1.4.1"], "").await;
@@ -124,14 +127,15 @@ async fn silent_instances_expire_everywhere_and_beating_ones_stay() {
         }
     });
     let both = |expected: &[(i32, bool)]| (0..2).all(|node| seen(cluster.node(node), &id).as_deref() == Some(expected));
-    within("registered", SOON, || both(&[(1, true), (2, true)])).await;
+    within("registered", PATIENCE, || both(&[(1, true), (2, true)])).await;
     within("unhealthy everywhere", Duration::from_secs(8), || both(&[(1, false), (2, true)])).await;
     within("gone everywhere", Duration::from_secs(8), || both(&[(2, true)])).await;
     beats.abort();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn consumers_of_all_nodes_are_listed_together() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     for (node, port) in [(0, 5001), (1, 5002)] {
         let path = format!("{INSTANCE}/list?serviceName=s&udpPort={port}&clientIP=127.0.0.1");

@@ -74,8 +74,9 @@ fn client_of(peer: &str, identity: Option<&(String, String)>) -> PeerClient {
     PeerClient::new("127.0.0.1:9201", Box::new(move |address| members.is_member(address)), "/nacos", identity)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn every_call_carries_the_official_headers() {
+    count_only_idle_time();
     let (peer, mut heads) = listener().await;
     let client = client_of(&peer, None);
     let mut expect = async |text: &str| {
@@ -131,8 +132,9 @@ async fn every_call_carries_the_official_headers() {
 }
 
 /// The addresses come from other nodes, and every call would contain the identity of the cluster.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn only_members_are_called() {
+    count_only_idle_time();
     let (stranger, mut heads) = listener().await;
     let cluster = Cluster::start(2).await;
     let (at, node) = (cluster.addresses[0], cluster.node(0));
@@ -167,8 +169,9 @@ async fn only_members_are_called() {
     assert_eq!(seen(node, &id), Some(vec![(1, true)]));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_compressed_answer_is_read() {
+    count_only_idle_time();
     use std::io::Write as _;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let peer = listener.local_addr().unwrap().to_string();
@@ -186,8 +189,9 @@ async fn a_compressed_answer_is_read() {
 }
 
 /// An official node gets whole lists and never one of Tandem's own paths. A silent node delays no other.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn an_official_member_sees_official_messages_only() {
+    count_only_idle_time();
     let (official, mut heads) = listener().await;
     let cluster = Cluster::start(2).await;
     let port = official.rsplit_once(':').unwrap().1.parse().unwrap();
@@ -209,8 +213,9 @@ async fn an_official_member_sees_official_messages_only() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_push_names_its_sender_to_a_member_that_has_not_reported() {
+    count_only_idle_time();
     let (unknown, mut heads) = listener().await;
     let (cluster, _) = beside(&unknown).await;
     for head in heads_with_a_push(&cluster, &mut heads).await {
@@ -231,9 +236,8 @@ async fn heads_with_a_push(cluster: &Cluster, heads: &mut tokio::sync::mpsc::Unb
             }
         }
     };
-    assert!(tokio::time::timeout(5 * SOON, reading).await.is_ok(), "no push: {all:?}");
+    assert!(tokio::time::timeout(10 * SOON, reading).await.is_ok(), "no push: {all:?}");
     all
 }
 
 const PUSH: &str = "PUT /nacos/v1/ns/distro/datum HTTP/1.1";
-const SOON: Duration = Duration::from_secs(2);

@@ -14,7 +14,7 @@ use tandem_naming::model::{Instance, ServiceId, ServiceState};
 use tandem_node::Node;
 use tandem_settings::Settings;
 use tandem_test_support::process::async_listener;
-use tandem_test_support::wait::{eventually, on_paused_clock, within};
+use tandem_test_support::wait::{PATIENCE, count_only_idle_time, eventually, on_paused_clock, within};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -31,6 +31,9 @@ mod wire;
 
 /// On the paused clock: longer than the pace of messages, and shorter than a retry.
 const AT_ONCE: Duration = Duration::from_millis(50);
+
+/// On the paused clock: longer than a retry, and shorter than the comparison of lists, which would repair a lost change.
+const SOON: Duration = Duration::from_secs(1);
 
 /// A node that serves. Dropping it stops it at once, as a kill would.
 struct Running {

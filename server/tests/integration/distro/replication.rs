@@ -6,8 +6,6 @@ use tandem_distro::receive::Sender;
 
 use super::*;
 
-const SOON: Duration = Duration::from_secs(1);
-
 #[tokio::test(start_paused = true)]
 async fn a_registration_at_any_node_is_at_the_others_within_milliseconds() {
     let (cluster, _) = on_paused_clock(Cluster::start(3)).await;
@@ -32,12 +30,13 @@ async fn a_burst_of_5000_registrations_over_500_services() {
     }
     let everywhere =
         || (0..3).all(|node| ids.iter().all(|id| seen(cluster.node(node), id).is_some_and(|l| l.len() == 10)));
-    let took = within("5000 seen everywhere", Duration::from_secs(10), everywhere).await;
+    let took = within("5000 seen everywhere", PATIENCE, everywhere).await;
     println!("burst of 5000: {took:?} after the last");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn updates_removals_and_health_follow() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let id = cluster.service_of(1, "follow");
     let peer_sees = |expected: &[(i32, bool)]| seen(cluster.node(0), &id).as_deref() == Some(expected);
@@ -54,8 +53,9 @@ async fn updates_removals_and_health_follow() {
     within("removed", SOON, || peer_sees(&[])).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn health_of_persistent_instances_follows_at_once() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let id = cluster.service_of(1, "persistent");
     for index in [0, 1] {
@@ -86,8 +86,9 @@ async fn health_of_persistent_instances_follows_at_once() {
     assert!(cluster.node(1).registry.get(&id).unwrap().read().persistent[0].healthy);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_dead_or_silent_peer_delays_nobody() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(3).await;
     cluster.kill(2).await;
     let id = cluster.service_of(0, "dead");
@@ -105,8 +106,9 @@ async fn a_dead_or_silent_peer_delays_nobody() {
     println!("with a dead peer: {dead:?}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_returning_peer_gets_the_changes_that_it_missed() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let (mine, its) = (cluster.service_of(0, "mine"), cluster.service_of(1, "its"));
     register(cluster.node(0), &mine, 1);
@@ -123,8 +125,9 @@ async fn a_returning_peer_gets_the_changes_that_it_missed() {
 }
 
 /// The first call after an outage fails when it uses a connection that the peer has closed meanwhile.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_peer_that_is_back_gets_changes_soon_though_the_first_call_fails() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let id = cluster.service_of(0, "back");
     let peer = cluster.addresses[1].to_string();
@@ -149,8 +152,9 @@ async fn a_cold_start_does_not_wait() {
     assert!(took < Duration::from_secs(1), "{took:?}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn responsibility_that_moves_takes_the_beats_along() {
+    count_only_idle_time();
     let cluster = Cluster::start(3).await;
     let id = cluster.service_of(2, "moves");
     register(cluster.node(2), &id, 1);
@@ -180,8 +184,9 @@ async fn responsibility_that_moves_takes_the_beats_along() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn writes_during_a_partition_survive_the_return_of_the_owner() {
+    count_only_idle_time();
     let cluster = Cluster::start(3).await;
     let id = cluster.service_of(2, "cut");
     register(cluster.node(2), &id, 1);
@@ -213,8 +218,9 @@ async fn writes_during_a_partition_survive_the_return_of_the_owner() {
 }
 
 /// Nodes of 1.4.1 drop lists from their checksums and keep serving them (§8.4).
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn lists_that_an_official_owner_serves_but_does_not_name_are_kept() {
+    count_only_idle_time();
     let both = Some(vec![(1, true), (2, true)]);
     for (status, body, left) in [
         ("200", r#"{"ips":["10.0.0.1:2_true"]}"#, Some(vec![(2, true)])),

@@ -5,10 +5,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 
-const SOON: Duration = Duration::from_secs(1);
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_snapshot_completes_local_writes_and_keeps_pushed_lists() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let id = cluster.service_of(0, "snapshot");
     register(cluster.node(0), &id, 1);
@@ -27,8 +26,9 @@ async fn a_snapshot_completes_local_writes_and_keeps_pushed_lists() {
     within("the other is told of the rest", SOON, || seen(cluster.node(1), &id) == whole).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_start_waits_for_a_peer_that_has_accepted() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let id = cluster.service_of(0, "slow");
     register(cluster.node(0), &id, 1);
@@ -41,13 +41,15 @@ async fn a_start_waits_for_a_peer_that_has_accepted() {
     slow.abort();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_loads_gives_no_lists_to_another_one() {
+    count_only_idle_time();
     starts_beside(async |cluster, listener| cluster.run(listener).await).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_still_opens_its_storage_gives_no_lists_to_another_one() {
+    count_only_idle_time();
     starts_beside(async |cluster, listener| cluster.listen(listener)).await;
 }
 

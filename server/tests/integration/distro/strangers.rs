@@ -176,8 +176,9 @@ async fn operators_call_from_a_member_or_with_the_identity() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_stranger_changes_no_list() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let (own, theirs) = (cluster.service_of(0, "own"), cluster.service_of(1, "theirs"));
     for (index, id) in [(0, &own), (1, &theirs)] {
@@ -202,14 +203,16 @@ async fn a_stranger_changes_no_list() {
 }
 
 /// Behind address translation an official member looks like a stranger. Its cluster must work all the same.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn claims_of_strangers_about_a_member_are_checked_with_the_member() {
+    count_only_idle_time();
     let own = r#"{"code":200,"data":{"ip":"127.0.0.1","port":PORT,"address":"127.0.0.1:PORT","extendInfo":{"version":"1.4.1"}}}"#;
     a_member_is_asked(own).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_tandem_member_that_responds_as_2_3_is_not_taken_for_nacos_2() {
+    count_only_idle_time();
     let own = r#"{"code":200,"data":{"ip":"127.0.0.1","port":PORT,"address":"127.0.0.1:PORT",
         "extendInfo":{"version":"2.3.2","tandem":"0.3.0","tandemCompat":"2.3.2"}}}"#;
     a_member_is_asked(own).await;
@@ -245,5 +248,3 @@ async fn a_member_is_asked(own: &'static str) {
     assert_eq!(member().extend_info["version"], "1.4.1");
     assert_eq!(raw::call(cluster.addresses[0], "GET", "/nacos/v1/ns/distro/datums", &[], "").await.0, 200);
 }
-
-const SOON: Duration = Duration::from_secs(2);

@@ -7,7 +7,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::raw::call;
 use super::*;
 
-const SOON: Duration = Duration::from_secs(2);
 const INSTANCE: &str = "/nacos/v1/ns/instance";
 const BEAT: &str = "/nacos/v1/ns/instance/beat";
 
@@ -42,8 +41,9 @@ async fn a_peer_that_accepts_and_never_answers_delays_nobody() {
 }
 
 /// Pending changes are bounded by the number of services, however often those change.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_silent_peer_gets_all_changes_when_it_returns() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let tarpit = tarpit(&mut cluster).await;
     let ids: Vec<ServiceId> = (0..5).map(|n| ServiceId::new("public", format!("DEFAULT_GROUP@@b{n}"))).collect();
@@ -63,8 +63,9 @@ async fn a_silent_peer_gets_all_changes_when_it_returns() {
 }
 
 /// A release before 0.1.0 reports a stream that this node does not speak, and takes this node for one that does.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_with_an_outdated_stream_gets_plain_distro() {
+    count_only_idle_time();
     // Without the stream, the member rejects all messages of it. With the stream, it sends them.
     for member_streams in [false, true] {
         let cluster = Cluster::start_with(vec![true, member_streams]).await;
@@ -88,8 +89,9 @@ async fn a_member_with_an_outdated_stream_gets_plain_distro() {
 }
 
 /// If one side does not speak the stream, whole lists are sent, and nothing is lost.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_peer_without_the_stream_gets_plain_distro() {
+    count_only_idle_time();
     for stream in [[false, true], [true, false], [false, false]] {
         let cluster = Cluster::start_with(stream.to_vec()).await;
         for node in 0..2 {
@@ -110,13 +112,14 @@ async fn a_peer_without_the_stream_gets_plain_distro() {
 }
 
 /// The peer has announced the stream and refuses it: it restarted without the stream, and has not reported that yet.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_peer_that_refuses_changes_gets_whole_lists() {
+    count_only_idle_time();
     let cluster = Cluster::start_with(vec![true, false]).await;
     cluster.node(0).members.accept_report(cluster.report(1).streaming(), 2);
     let id = cluster.service_of(0, "refused");
     register(cluster.node(0), &id, 1);
-    within("replicated", Duration::from_secs(1), || seen(cluster.node(1), &id).is_some()).await;
+    within("replicated", SOON, || seen(cluster.node(1), &id).is_some()).await;
     let other = cluster.service_of(1, "beat");
     register(cluster.node(1), &other, 1);
     let (status, _, body) = call(cluster.addresses[0], "PUT", &light(&other, 1), &[], "").await;
@@ -144,8 +147,9 @@ fn light(id: &ServiceId, port: i32) -> String {
     format!("{BEAT}?serviceName={name}&ip=10.0.0.1&port={port}")
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_write_in_a_batch_is_answered_as_one_by_itself() {
+    count_only_idle_time();
     let (batched, plain) = (Cluster::start(2).await, Cluster::start_with(vec![false, false]).await);
     let mut answers = Vec::new();
     for cluster in [&batched, &plain] {
@@ -203,8 +207,9 @@ async fn a_write_in_a_batch_is_answered_as_one_by_itself() {
 }
 
 /// Replaces the owner by a server that counts requests and answers batches of beats.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn beats_that_come_together_travel_together() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let id = cluster.service_of(1, "together");
     cluster.kill(1).await;
@@ -256,8 +261,9 @@ async fn beats_that_come_together_travel_together() {
 }
 
 /// Any member answers the beat of an instance that it knows. The owner hears of it, and has the last word.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn beats_are_answered_for_the_owner_that_hears_of_them() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let id = cluster.service_of(1, "near");
     let (other, owner) = (cluster.addresses[0], cluster.node(1));
@@ -274,7 +280,7 @@ async fn beats_are_answered_for_the_owner_that_hears_of_them() {
     tokio::time::sleep(Duration::from_millis(5)).await;
     assert_eq!(code(1).await, "10200");
     assert_eq!(last_beat(), before, "the client did not wait for the owner");
-    within("the owner has the beat", SOON, || last_beat() > before).await;
+    within("the owner has the beat", 2 * SOON, || last_beat() > before).await;
 
     let path = light(&id, 1).replace("/beat", "");
     assert_eq!(call(other, "DELETE", &path, &[], "").await.2, "ok");
@@ -292,8 +298,9 @@ async fn beats_are_answered_for_the_owner_that_hears_of_them() {
 }
 
 /// A message may wait in a suspended owner, and an instance may be deregistered elsewhere meanwhile.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn answered_beats_count_from_when_they_arrived() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let id = cluster.service_of(1, "late");
     register(cluster.node(1), &id, 1);
@@ -304,8 +311,9 @@ async fn answered_beats_count_from_when_they_arrived() {
     assert_eq!(last_beat(), before);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn the_owner_refuses_answered_beats_of_instances_that_it_does_not_own() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let (own, copied) = (cluster.service_of(1, "own"), cluster.service_of(0, "copied"));
     let (escaped, unknown) = (ServiceId::new("a \"b\" \\ 名", &*own.name), ServiceId::new("none", &*own.name));
@@ -324,8 +332,9 @@ async fn refused_beats(cluster: &Cluster, beats: &[(&ServiceId, &str, i64)]) -> 
     cluster.node(0).distro.client().batch(&cluster.addresses[1].to_string(), BEATS, &beats).await.unwrap()
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn beats_go_to_the_next_owner_if_theirs_is_gone_and_fail_in_time_if_it_is_silent() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let id = cluster.service_of(1, "gone");
     let at = cluster.addresses[0];

@@ -68,8 +68,9 @@ async fn d01_to_d07_put_datum() {
 }
 
 /// A list from a former official owner may be older than local changes.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_late_push_brings_nothing_back() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let (at, node) = (cluster.addresses[0], cluster.node(0));
     let own = cluster.service_of(0, "late");
@@ -90,8 +91,9 @@ async fn a_late_push_brings_nothing_back() {
 
 /// A delayed push of an official owner does not undo a later removal: the owner is asked for the correct list. When it
 /// does not answer, the push counts.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn of_a_push_that_was_overtaken_the_owner_is_asked() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let (at, node, source) = (cluster.addresses[0], Arc::clone(cluster.node(0)), cluster.addresses[1]);
     let theirs = cluster.service_of(1, "late");
@@ -138,8 +140,9 @@ async fn of_a_push_that_was_overtaken_the_owner_is_asked() {
 /// While this node was unreachable, another node owned its services. A push of that node may arrive after the
 /// connection is restored, before this node knows of the interruption. An instance that is missing in the push was
 /// either removed there or never known there.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn of_a_push_into_a_hole_its_sender_is_asked() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let (at, node, sender) = (cluster.addresses[0], Arc::clone(cluster.node(0)), Arc::clone(cluster.node(1)));
     let own = cluster.service_of(0, "hole");
@@ -183,8 +186,9 @@ async fn d08_to_d10_get_datum_and_datums() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn d11_to_d15_put_checksum() {
+    count_only_idle_time();
     let mut cluster = Cluster::start(2).await;
     let source = cluster.addresses[1];
     let (stale, gone) = (cluster.service_of(1, "stale"), cluster.service_of(1, "gone"));
@@ -226,8 +230,9 @@ async fn d11_to_d15_put_checksum() {
     assert_eq!((status, body.as_str()), (500, "caused: Required String parameter 'source' is not present;"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn checksums_of_a_tandem_node_that_does_not_know_our_kind_yet_drop_nothing() {
+    count_only_idle_time();
     let cluster = Cluster::start(2).await;
     let (id, at) = (cluster.service_of(1, "kept"), cluster.addresses[0]);
     register(cluster.node(1), &id, 1);
@@ -236,5 +241,3 @@ async fn checksums_of_a_tandem_node_that_does_not_know_our_kind_yet_drop_nothing
     assert_eq!(call(at, "PUT", &uri, &[JSON], "{}").await.0, 200);
     assert_eq!(seen(cluster.node(0), &id), Some(vec![(1, true)]));
 }
-
-const SOON: Duration = Duration::from_secs(1);

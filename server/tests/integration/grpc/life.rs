@@ -87,7 +87,7 @@ async fn an_instance_stays_as_long_as_one_connection_holds_it() {
     let after = Client::start(port(&server)).await;
     after.done("InstanceRequest", registration("moved", 1)).await;
     drop(before);
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    soon("one connection is left", async || server.node.connected().len() == 1).await;
     assert_eq!(http_ports(&server, "moved").await, [1]);
     // Nobody else can take it away.
     let removal = "DELETE /nacos/v1/ns/instance?serviceName=moved&ip=10.0.0.9&port=1";
@@ -145,7 +145,7 @@ async fn persistent_instances_outlive_their_client() {
     let provider = Client::start(port(&server)).await;
     provider.done("PersistentInstanceRequest", registration("kept", 1)).await;
     drop(provider);
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    soon("the connection has ended", async || server.node.connected().is_empty()).await;
     assert_eq!(http_ports(&server, "kept").await, [1]);
     let other = Client::start(port(&server)).await;
     let removal = with(registration("kept", 1), json!({"type": "deregisterInstance"}));

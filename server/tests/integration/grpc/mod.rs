@@ -1,5 +1,6 @@
 //! Clients from 2.0 on: what real servers answered to them, and how their data lives with their connection.
 
+#[path = "../../support/grpc_client.rs"]
 pub(crate) mod client;
 mod cluster;
 mod fuzzy_watch;

@@ -8,7 +8,7 @@ use tandem_test_support::wait::eventually;
 
 use super::client::{Client, ports};
 use super::{http_ports, port, registration, server, service, soon, with};
-use crate::config::Cluster;
+use crate::node::{Node, cluster};
 
 async fn listed(client: &Client, name: &str) -> Value {
     client.done("ServiceQueryRequest", service(name)).await["serviceInfo"].take()
@@ -16,8 +16,8 @@ async fn listed(client: &Client, name: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_instance_stays_offline_at_another_node_and_through_a_rolling_restart() {
-    let mut cluster = Cluster::start(&[]);
-    let http = cluster.ports;
+    let mut nodes = cluster();
+    let http = nodes.each_ref().map(|node| node.port);
     // Enough services for every node to own some. Port 1 is taken offline, and port 2 shows that the client is back.
     let names: Vec<_> = (0..6).map(|number| format!("s{number}")).collect();
     let connect = async |node: usize| {
@@ -53,7 +53,9 @@ async fn an_instance_stays_offline_at_another_node_and_through_a_rolling_restart
     let mut client = connect(2).await;
     all_list(&[2], 1).await;
     for node in 0..3 {
-        cluster.restart(node);
+        nodes[node].stop();
+        nodes[node].start();
+        nodes.iter().for_each(Node::until_ready);
         drop(std::mem::replace(&mut client, connect(node).await));
         all_list(&[2], 1).await;
     }

@@ -11,7 +11,6 @@ use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::ring::Ring;
-use tandem_common::compat::Compat;
 use tandem_common::flaw::Flaw;
 use tandem_common::peers::transport::Call;
 use tandem_common::simulation::{Clock, Process};
@@ -382,8 +381,7 @@ impl World {
     }
 
     fn settings(&self, node: usize) -> Settings {
-        let mut settings =
-            Settings { standalone: false, compat: Compat::OF_1_4, ..Settings::loopback("/nowhere", port(node)) };
+        let mut settings = Settings { standalone: false, ..Settings::loopback("/nowhere", port(node)) };
         settings.distro.peer_stream = self.plan.stream[node];
         settings.distro.batch_sync_key_count = self.plan.batch_keys_max;
         if self.plan.discovery {

@@ -1,4 +1,5 @@
-//! A node with a home of its own, and a set of data to put into it.
+//! The fixture that runs a node as a process, with a temporary home directory and the default settings.
+#![allow(dead_code, reason = "each test program uses a part of this module")]
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
@@ -9,29 +10,28 @@ use std::sync::LazyLock;
 use std::{fmt, fs};
 
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
-use tandem_persistent::disk::folder::Folder;
 use tandem_test_support::process::{Process, ports};
 use tandem_test_support::wait::{PATIENCE, until, until_ok};
 use tempfile::TempDir;
 
-pub(super) const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
-pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
+pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_tandem-server");
+pub(crate) const FORM: &str = "Content-Type: application/x-www-form-urlencoded";
 
-pub(super) struct Node {
+pub(crate) struct Node {
     /// Before the home, so that it ends before that is removed.
-    pub(super) process: Option<Process>,
-    pub(super) home: TempDir,
-    pub(super) port: u16,
-    pub(super) flags: Vec<String>,
-    pub(super) program: PathBuf,
+    pub(crate) process: Option<Process>,
+    pub(crate) home: TempDir,
+    pub(crate) port: u16,
+    pub(crate) flags: Vec<String>,
+    pub(crate) program: PathBuf,
     /// Where it listens.
-    pub(super) address: &'static str,
+    pub(crate) address: &'static str,
     /// The address by which members know it.
-    pub(super) ip: &'static str,
+    pub(crate) ip: &'static str,
 }
 
 /// Exit code and output of a command.
-pub(super) fn tool(words: &[&str], variables: &[(&str, &str)]) -> (i32, String) {
+pub(crate) fn tool(words: &[&str], variables: &[(&str, &str)]) -> (i32, String) {
     let mut command = Command::new(PROGRAM);
     // `migrate` keeps its records there.
     command.env("XDG_STATE_HOME", env!("CARGO_TARGET_TMPDIR"));
@@ -39,12 +39,12 @@ pub(super) fn tool(words: &[&str], variables: &[(&str, &str)]) -> (i32, String) 
     (output.status.code().unwrap(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
 
-pub(super) fn text(path: &Path) -> &str {
+pub(crate) fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
 /// All files below a folder, with their contents.
-pub(super) fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(crate) fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
     for path in fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path()) {
         match path.is_dir() {
@@ -56,7 +56,7 @@ pub(super) fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 /// Makes `to` a copy of `from`.
-pub(super) fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy(from: &Path, to: &Path) {
     let _ = fs::remove_dir_all(to);
     for (path, bytes) in files(from) {
         let path = to.join(path.strip_prefix(from).unwrap());
@@ -66,7 +66,7 @@ pub(super) fn copy(from: &Path, to: &Path) {
 }
 
 /// Gives the nodes one member list.
-pub(super) fn list_members(nodes: &[Node]) {
+pub(crate) fn list_members(nodes: &[Node]) {
     let list: String = nodes.iter().map(|node| format!("{}:{}\n", node.ip, node.port)).collect();
     for conf in nodes.iter().map(|node| node.home.path().join("conf")) {
         fs::create_dir_all(&conf).unwrap();
@@ -75,7 +75,7 @@ pub(super) fn list_members(nodes: &[Node]) {
 }
 
 /// Starts the nodes as a cluster, and waits until they are ready.
-pub(super) fn start_cluster(nodes: &mut [Node]) {
+pub(crate) fn start_cluster(nodes: &mut [Node]) {
     nodes.iter_mut().for_each(Node::kill);
     list_members(nodes);
     for node in &mut *nodes {
@@ -94,54 +94,65 @@ pub(super) fn start_cluster(nodes: &mut [Node]) {
     });
 }
 
-pub(super) fn cluster() -> [Node; 3] {
-    cluster_with(&[])
+/// Prints the logs of the nodes if the test is failing.
+pub(crate) fn print_logs_on_failure(nodes: &[Node]) {
+    if std::thread::panicking() {
+        for node in nodes {
+            println!("--- the node on port {}\n{}", node.port, node.log());
+        }
+    }
 }
 
-pub(super) fn cluster_with(flags: &[&str]) -> [Node; 3] {
-    let mut nodes = std::array::from_fn(|_| Node::with(flags));
+pub(crate) fn cluster() -> [Node; 3] {
+    cluster_with(&[""; 0])
+}
+
+pub(crate) fn cluster_with(flags: &[impl ToString]) -> [Node; 3] {
+    let mut nodes =
+        std::array::from_fn(|_| Node { flags: flags.iter().map(ToString::to_string).collect(), ..Node::new() });
     start_cluster(&mut nodes);
     nodes
 }
 
 /// The flag for a test of what only Nacos 1.4 does.
-pub(super) const AS_1_4: &str = "-Dtandem.compat=1.4";
+pub(crate) const AS_1_4: &str = "-Dtandem.compat=1.4";
 
 /// A signing key for tokens.
-pub(super) const KEY: &str = "c29tZS1sb25nLWtleS1vZi10aGlydHktdHdvLWJ5dGVzLW9yLW1vcmU=";
+pub(crate) const KEY: &str = "c29tZS1sb25nLWtleS1vZi10aGlydHktdHdvLWJ5dGVzLW9yLW1vcmU=";
 
-pub(super) fn standalone() -> Node {
+pub(crate) fn standalone() -> Node {
     standalone_with(Vec::new())
 }
 
 /// A standalone node with these flags that responds as Nacos 1.4.
-pub(super) fn standalone_as_1_4(flags: &[String]) -> Node {
+pub(crate) fn standalone_as_1_4(flags: &[String]) -> Node {
     standalone_with([flags, &[AS_1_4.to_owned()]].concat())
 }
 
-pub(super) fn standalone_with(flags: Vec<String>) -> Node {
+pub(crate) fn standalone_with(flags: Vec<String>) -> Node {
     let mut node = Node { flags, ..Node::new() };
     node.start().until_ready();
     node
 }
 
 impl Node {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let [port] = ports();
         let (home, program) = (tempfile::tempdir().unwrap(), PROGRAM.into());
         Node { process: None, home, port, flags: Vec::new(), program, address: "127.0.0.1", ip: "127.0.0.1" }
     }
 
-    pub(super) fn with(flags: &[&str]) -> Self {
+    pub(crate) fn with(flags: &[&str]) -> Self {
         Node { flags: flags.iter().map(ToString::to_string).collect(), ..Node::new() }
     }
 
-    /// Starts it as a member if it has a member list, with an empty log.
-    pub(super) fn start(&mut self) -> &mut Self {
+    /// Starts the node with an empty log. It runs as a member of a cluster if it has a member list or DNS names.
+    pub(crate) fn start(&mut self) -> &mut Self {
         self.process = None;
-        let mode = if self.home.path().join("conf/cluster.conf").exists() { "cluster" } else { "standalone" };
         let log = fs::File::create(self.home.path().join("log")).unwrap();
         let has = |part: &str| self.flags.iter().any(|flag| flag.contains(part));
+        let is_member = self.home.path().join("conf/cluster.conf").exists() || has("tandem.cluster.dns");
+        let mode = if is_member { "cluster" } else { "standalone" };
         let takes_port_8080 = (has("tandem.compat=3") || has("tandem.cluster.nacos=3")) && !has("nacos.console.port");
         // A limit on the size of files then acts like a full disk.
         let child = Command::new("sh")
@@ -159,17 +170,22 @@ impl Node {
         self
     }
 
-    pub(super) fn kill(&mut self) {
+    pub(crate) fn kill(&mut self) {
         self.process = None;
     }
 
+    /// Stops the node as an operator does, and waits until it has exited.
+    pub(crate) fn stop(&mut self) {
+        self.process.take().unwrap().stop();
+    }
+
     /// Its exit code, once it has ended by itself.
-    pub(super) fn exit_code(&mut self) -> Option<i32> {
+    pub(crate) fn exit_code(&mut self) -> Option<i32> {
         self.process.as_mut().unwrap().0.try_wait().unwrap().map(|status| status.code().unwrap())
     }
 
     /// Starts it. Returns its log if it refuses, and nothing if it gets ready.
-    pub(super) fn refusal(&mut self) -> Option<String> {
+    pub(crate) fn refusal(&mut self) -> Option<String> {
         self.start();
         until_ok(PATIENCE, || match self.exit_code() {
             Some(code) => {
@@ -182,65 +198,48 @@ impl Node {
     }
 
     /// Runs a command on its home.
-    pub(super) fn tool(&self, words: &[&str]) -> (i32, String) {
+    pub(crate) fn tool(&self, words: &[&str]) -> (i32, String) {
         let flags = self.flags.iter().map(String::as_str);
         tool(&words.iter().copied().chain(["--home", text(self.home.path())]).chain(flags).collect::<Vec<_>>(), &[])
     }
 
     /// As [`Node::tool`], for a command that must succeed.
-    pub(super) fn run(&self, words: &[&str]) -> String {
+    pub(crate) fn run(&self, words: &[&str]) -> String {
         let (code, said) = self.tool(words);
         assert_eq!(code, 0, "{words:?}: {said}");
         said
     }
 
     /// Writes a file below its home.
-    pub(super) fn save(&self, name: &str, content: impl AsRef<[u8]>) {
+    pub(crate) fn save(&self, name: &str, content: impl AsRef<[u8]>) {
         let path = self.home.path().join(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
     }
 
-    pub(super) fn log(&self) -> String {
-        String::from_utf8_lossy(&fs::read(self.home.path().join("log")).unwrap()).into_owned()
+    pub(crate) fn log(&self) -> String {
+        String::from_utf8_lossy(&fs::read(self.home.path().join("log")).unwrap_or_default()).into_owned()
     }
 
-    pub(super) fn data(&self) -> PathBuf {
+    pub(crate) fn data(&self) -> PathBuf {
         self.home.path().join("data")
     }
 
-    /// The folder of all its Raft groups.
-    pub(super) fn groups(&self) -> PathBuf {
-        let own = Folder::of_home(self.home.path()).path().to_owned();
-        if self.is_of_nacos_2() { self.data().join("protocol/tandem") } else { own }
-    }
-
-    /// The folder of the group with the [stored](Node::store) values.
-    pub(super) fn folder(&self) -> PathBuf {
-        if self.is_of_nacos_2() { self.groups().join("naming_persistent_service_v2") } else { self.groups() }
-    }
-
-    /// The folders of its snapshots, the newest last.
-    pub(super) fn snapshots(&self) -> Vec<PathBuf> {
-        let archive = tandem_raft::snapshot::Archive::at(self.folder().join("snapshot"));
-        archive.indices().unwrap().into_iter().map(|index| archive.place(index)).collect()
-    }
-
     #[track_caller]
-    pub(super) fn until(&self, what: &str, mut holds: impl FnMut(&Node) -> bool) {
+    pub(crate) fn until(&self, what: &str, mut holds: impl FnMut(&Node) -> bool) {
         until(fmt::from_fn(|out| write!(out, "{what}\n{}", self.log())), || holds(self));
     }
 
-    pub(super) fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         self.get("/v1/console/health/readiness").0 == 200
     }
 
-    pub(super) fn until_ready(&self) {
+    pub(crate) fn until_ready(&self) {
         self.until("it is ready", Node::is_ready);
     }
 
     /// Status and body. The status is 0 without an answer. HTTP/1.0 has no chunks.
-    pub(super) fn call(&self, line: &str, header: &str, body: &[u8]) -> (u16, Vec<u8>) {
+    pub(crate) fn call(&self, line: &str, header: &str, body: &[u8]) -> (u16, Vec<u8>) {
         let answer = || {
             let mut stream = TcpStream::connect((self.address, self.port)).ok()?;
             stream.set_read_timeout(Some(PATIENCE)).ok()?;
@@ -259,47 +258,47 @@ impl Node {
         answer().unwrap_or_default()
     }
 
-    pub(super) fn send(&self, line: &str, form: &str) -> (u16, String) {
+    pub(crate) fn send(&self, line: &str, form: &str) -> (u16, String) {
         let (status, body) = self.call(line, FORM, form.as_bytes());
         (status, String::from_utf8_lossy(&body).into_owned())
     }
 
-    pub(super) fn get(&self, path: &str) -> (u16, String) {
+    pub(crate) fn get(&self, path: &str) -> (u16, String) {
         self.send(&format!("GET {path}"), "")
     }
 
-    pub(super) fn try_publish(&self, name: &str, content: &str) -> (u16, String) {
+    pub(crate) fn try_publish(&self, name: &str, content: &str) -> (u16, String) {
         self.send("POST /v1/cs/configs", &format!("dataId={name}&group=G&content={content}"))
     }
 
     #[track_caller]
-    pub(super) fn publish(&self, name: &str, content: &str) {
+    pub(crate) fn publish(&self, name: &str, content: &str) {
         self.write("POST /v1/cs/configs", &format!("dataId={name}&group=G&content={content}"));
     }
 
     /// Repeats a write that an election has interrupted.
     #[track_caller]
-    pub(super) fn write(&self, line: &str, form: &str) {
+    pub(crate) fn write(&self, line: &str, form: &str) {
         self.until(line, |node| node.send(line, form).0 == 200);
     }
 
-    pub(super) fn read(&self, name: &str) -> (u16, String) {
+    pub(crate) fn read(&self, name: &str) -> (u16, String) {
         self.get(&format!("/v1/cs/configs?dataId={name}&group=G"))
     }
 
     #[track_caller]
-    pub(super) fn until_serves(&self, name: &str, content: &str) {
+    pub(crate) fn until_serves(&self, name: &str, content: &str) {
         self.until(&format!("{name} is served"), |node| {
             node.is_ready() && node.read(name) == (200, content.to_owned())
         });
     }
 
-    pub(super) fn snapshot(&self) {
+    pub(crate) fn snapshot(&self) {
         self.raft_command("doSnapshot");
     }
 
     /// Sends an operator's command with its own Raft address as the value, until that succeeds.
-    pub(super) fn raft_command(&self, name: &str) {
+    pub(crate) fn raft_command(&self, name: &str) {
         let value = format!("127.0.0.1:{}", self.port - 1000);
         let command = format!(r#"{{"command":"{name}","value":"{value}"}}"#);
         self.until(name, |node| {
@@ -308,34 +307,34 @@ impl Node {
         });
     }
 
-    pub(super) fn metric(&self, name: &str) -> Option<f64> {
+    pub(crate) fn metric(&self, name: &str) -> Option<f64> {
         self.get("/actuator/prometheus").1.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
     }
 
-    pub(super) fn has_alarm(&self, name: &str) -> bool {
+    pub(crate) fn has_alarm(&self, name: &str) -> bool {
         self.metric(&format!("tandem_alarm{{name=\"{name}\"}}")) == Some(1.0)
     }
 
-    pub(super) fn leads(&self) -> bool {
+    pub(crate) fn leads(&self) -> bool {
         self.metric(r#"nacos_monitor{module="naming",name="leaderStatus"}"#) == Some(1.0)
     }
 
     /// For a restored node, which is ready only with a second member.
-    pub(super) fn until_it_leads(&self) {
+    pub(crate) fn until_it_leads(&self) {
         self.until("it leads", Node::leads);
     }
 
     /// Makes every write past these bytes of a file fail, as on a full disk.
-    pub(super) fn limit_files(&self, bytes: Option<u64>) {
+    pub(crate) fn limit_files(&self, bytes: Option<u64>) {
         prlimit(Some(self.pid()), Resource::Fsize, Rlimit { current: bytes, maximum: None }).unwrap();
     }
 
-    pub(super) fn pid(&self) -> Pid {
+    pub(crate) fn pid(&self) -> Pid {
         Pid::from_child(&self.process.as_ref().unwrap().0)
     }
 
     /// Writes something of every kind, under names with this number.
-    pub(super) fn fill(&self, number: u32) {
+    pub(crate) fn fill(&self, number: u32) {
         let config = format!("dataId=app{number}&group=G");
         for (line, form) in [
             ("PUT /v1/ns/operator/switches", "entry=check&value=false".to_owned()),
@@ -372,7 +371,7 @@ impl Node {
 
     /// Its answers about everything that [`Node::fill`] wrote for these numbers, without times, and without the
     /// padding that only the embedded database adds.
-    pub(super) fn answers(&self, numbers: std::ops::Range<u32>) -> Vec<(u16, String)> {
+    pub(crate) fn answers(&self, numbers: std::ops::Range<u32>) -> Vec<(u16, String)> {
         static TIMES: LazyLock<regex::Regex> =
             LazyLock::new(|| regex::Regex::new(r#""(lastRefTime|checksum|[a-zA-Z]+Time)":[^,}]+| {9}"#).unwrap());
         let page = "pageNo=1&pageSize=100";

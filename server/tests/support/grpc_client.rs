@@ -1,40 +1,14 @@
-//! A client that speaks the protocol of Nacos 2.x message by message.
+//! The gRPC client of `tandem-client`, with JSON messages and assertions for tests.
 
 use std::collections::HashMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::StreamExt as _;
-use http::uri::PathAndQuery;
 use serde_json::{Value, json};
+use tandem_client::grpc::{self as wire, Envelope, GrpcClient, PORT_OFFSET, Responder};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use tonic::transport::{Channel, Endpoint};
-use tonic_prost::ProstCodec;
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Payload {
-    #[prost(message, optional, tag = "2")]
-    metadata: Option<Metadata>,
-    #[prost(message, optional, tag = "3")]
-    body: Option<Any>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Metadata {
-    #[prost(string, tag = "3")]
-    kind: String,
-    #[prost(map = "string, string", tag = "7")]
-    headers: HashMap<String, String>,
-    #[prost(string, tag = "8")]
-    client_ip: String,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Any {
-    #[prost(bytes = "bytes", tag = "2")]
-    value: Bytes,
-}
 
 /// A message: its type and its JSON.
 pub(crate) type Message = (String, Value);
@@ -43,9 +17,9 @@ pub(crate) type Message = (String, Value);
 const PATIENCE: Duration = Duration::from_secs(10);
 
 pub(crate) struct Client {
-    channel: Channel,
+    connection: GrpcClient,
     pub(crate) headers: HashMap<String, String>,
-    to_stream: Option<mpsc::UnboundedSender<Payload>>,
+    responder: Option<Responder>,
     from_stream: mpsc::UnboundedReceiver<Message>,
     reading: Option<JoinHandle<()>>,
 }
@@ -58,19 +32,19 @@ impl Drop for Client {
     }
 }
 
-fn payload(kind: &str, json: &Value, headers: &HashMap<String, String>) -> Payload {
-    let metadata = Metadata { kind: kind.to_owned(), headers: headers.clone(), client_ip: "10.9.8.7".to_owned() };
-    Payload { metadata: Some(metadata), body: Some(Any { value: json.to_string().into() }) }
+fn to_wire(kind: &str, json: &Value) -> wire::Message {
+    wire::Message::new(kind, json.to_string())
 }
 
-/// A message as it travels in a stream of HTTP/2.
+fn from_wire(message: wire::Message) -> Message {
+    (message.kind, serde_json::from_slice(&message.json).unwrap())
+}
+
+/// Returns a message as it travels in a stream of HTTP/2: uncompressed, and after its length.
 pub(crate) fn framed(kind: &str, json: &Value) -> Bytes {
-    tandem_grpc_wire::frame::framed(&payload(kind, json, &HashMap::new()))
-}
-
-fn message(payload: Payload) -> Message {
-    let json = serde_json::from_slice(&payload.body.unwrap().value).unwrap();
-    (payload.metadata.unwrap().kind, json)
+    let encoded = to_wire(kind, json).encode();
+    let length = u32::try_from(encoded.len()).unwrap();
+    [&[0][..], &length.to_be_bytes(), &encoded].concat().into()
 }
 
 impl Client {
@@ -79,14 +53,15 @@ impl Client {
         Client::try_connect(port).await.unwrap()
     }
 
-    pub(crate) async fn try_connect(port: u16) -> Result<Client, tonic::transport::Error> {
+    pub(crate) async fn try_connect(port: u16) -> Result<Client, tonic::Status> {
         Client::try_connect_to(([127, 0, 0, 1], port).into()).await
     }
 
-    pub(crate) async fn try_connect_to(address: std::net::SocketAddr) -> Result<Client, tonic::transport::Error> {
-        let channel = Endpoint::try_from(format!("http://{address}"))?.connect().await?;
+    pub(crate) async fn try_connect_to(address: SocketAddr) -> Result<Client, tonic::Status> {
+        let http_address = SocketAddr::new(address.ip(), address.port() - PORT_OFFSET);
+        let connection = GrpcClient::open(&http_address.to_string()).await?;
         let (_, from_stream) = mpsc::unbounded_channel();
-        Ok(Client { channel, headers: HashMap::new(), to_stream: None, from_stream, reading: None })
+        Ok(Client { connection, headers: HashMap::new(), responder: None, from_stream, reading: None })
     }
 
     /// A connection that is set up as official clients do it.
@@ -109,44 +84,34 @@ impl Client {
 
     /// Begins the stream. `answers`: whether the client acknowledges what it is told.
     pub(crate) async fn set_up(&mut self, about: Value, answers: bool) {
-        let (to_stream, outgoing) = mpsc::unbounded_channel();
-        to_stream.send(payload("ConnectionSetupRequest", &about, &self.headers)).unwrap();
-        let outgoing = futures::stream::unfold(outgoing, |mut outgoing| async {
-            let next = outgoing.recv().await?;
-            Some((next, outgoing))
-        });
-        let mut grpc = tonic::client::Grpc::new(self.channel.clone());
-        grpc.ready().await.unwrap();
-        let path = PathAndQuery::from_static("/BiRequestStream/requestBiStream");
-        let request = tonic::Request::new(outgoing);
-        let answered = grpc.streaming(request, path, ProstCodec::<Payload, Payload>::default()).await.unwrap();
+        let mut stream = self.connection.set_up_with(&about.to_string(), self.envelope(), false);
+        stream.begin().await;
         let (told, from_stream) = mpsc::unbounded_channel();
         self.from_stream = from_stream;
-        let (mut incoming, back) = (answered.into_inner(), to_stream.clone());
+        self.responder = Some(stream.responder());
         self.reading = Some(tokio::spawn(async move {
-            while let Some(Ok(next)) = incoming.next().await {
-                let (kind, json) = message(next);
+            while let Some(next) = stream.next().await {
+                let (kind, json) = from_wire(next);
                 if answers && kind != "SetupAckRequest" {
                     let mut answer = json!({"resultCode": 200, "errorCode": 0, "requestId": json["requestId"]});
                     if let Some(keys) = json.get("metricsKeys") {
                         answer["metrics"] = json!({"asked": keys});
                     }
-                    let _ = back.send(payload(&kind.replace("Request", "Response"), &answer, &HashMap::new()));
+                    stream.responder().send(&to_wire(&kind.replace("Request", "Response"), &answer));
                 }
                 let _ = told.send((kind, json));
             }
         }));
-        self.to_stream = Some(to_stream);
+    }
+
+    fn envelope(&self) -> Envelope {
+        Envelope { headers: self.headers.clone(), client_ip: "10.9.8.7".to_owned() }
     }
 
     /// Sends a request and returns the answer; an error if the connection is closed.
     pub(crate) async fn try_ask(&self, kind: &str, json: Value) -> Result<Message, tonic::Status> {
-        let mut grpc = tonic::client::Grpc::new(self.channel.clone()).max_decoding_message_size(64 << 20);
-        grpc.ready().await.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
-        let request = tonic::Request::new(payload(kind, &json, &self.headers));
-        let path = PathAndQuery::from_static("/Request/request");
-        let answered = grpc.unary(request, path, ProstCodec::<Payload, Payload>::default()).await?;
-        Ok(message(answered.into_inner()))
+        let limit = tandem_test_support::wait::PATIENCE;
+        self.connection.ask_with(&to_wire(kind, &json), self.envelope(), limit).await.map(from_wire)
     }
 
     pub(crate) async fn ask(&self, kind: &str, json: Value) -> Message {
@@ -177,13 +142,13 @@ impl Client {
     /// Acknowledges a pushed list, for a client that does not by itself.
     pub(crate) fn acknowledge(&self, push: &Value) {
         let answer = json!({"resultCode": 200, "errorCode": 0, "requestId": push["requestId"]});
-        self.to_stream.as_ref().unwrap().send(payload("NotifySubscriberResponse", &answer, &HashMap::new())).unwrap();
+        self.responder.as_ref().unwrap().send(&to_wire("NotifySubscriberResponse", &answer));
     }
 
     /// Replies to a push as a client whose handler has failed.
     pub(crate) fn fail_at(&self, push: &Value) {
         let answer = json!({"resultCode": 500, "errorCode": 500, "requestId": push["requestId"]});
-        self.to_stream.as_ref().unwrap().send(payload("ErrorResponse", &answer, &HashMap::new())).unwrap();
+        self.responder.as_ref().unwrap().send(&to_wire("ErrorResponse", &answer));
     }
 
     /// Whether the server has sent a message of this type since the last look.
@@ -193,7 +158,7 @@ impl Client {
 
     /// Ends the stream, but not the connection.
     pub(crate) fn lose_stream(&mut self) {
-        self.to_stream = None;
+        self.responder = None;
         self.reading.take().unwrap().abort();
     }
 
