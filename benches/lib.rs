@@ -11,7 +11,6 @@ use std::sync::Arc;
 use tandem_cluster::conf_syntax::Entry;
 use tandem_cluster::member::Member;
 use tandem_common::clock::now_ms;
-use tandem_common::compat::Compat;
 use tandem_http_api::server;
 use tandem_naming::changes::Change;
 use tandem_naming::model::{Instance, ServiceId, ServiceState};
@@ -62,11 +61,7 @@ pub async fn pair() -> std::io::Result<[Arc<Node>; 2]> {
     let ports = [listeners[0].local_addr()?.port(), listeners[1].local_addr()?.port()];
     let entries = ports.map(|port| Entry { host: "127.0.0.1".to_owned(), port });
     let nodes = ports.map(|port| {
-        let node = Node::new(Settings {
-            standalone: false,
-            compat: Compat::OF_1_4,
-            ..Settings::loopback(std::env::temp_dir(), port)
-        });
+        let node = Node::new(Settings { standalone: false, ..Settings::loopback(std::env::temp_dir(), port) });
         node.members.replace(&entries);
         ports.iter().for_each(|port| _ = node.members.accept_report(Member::own("127.0.0.1", *port).streaming(), 1));
         node

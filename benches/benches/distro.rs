@@ -6,7 +6,6 @@ use std::hint::black_box;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use tandem_benches::{fill, id, pair};
 use tandem_cluster::ring::{self, Ring};
-use tandem_common::compat::Compat;
 use tandem_distro::receive::Sender;
 use tandem_naming::changes::Change;
 use tandem_naming::datum::instances::{MapWriter, read_map};
@@ -88,7 +87,7 @@ fn store(criterion: &mut Criterion) {
                 });
             });
         });
-        let node = Node::new(Settings { compat: Compat::OF_1_4, ..Settings::loopback("/nowhere", 1) });
+        let node = Node::new(Settings::loopback("/nowhere", 1));
         let mut list = MapWriter::new();
         list.add(&id, &state);
         let list = list.finish();

@@ -20,7 +20,6 @@ use futures::FutureExt as _;
 use futures::future::LocalBoxFuture;
 use tandem_benches::{fill, id, instance, pair};
 use tandem_common::clock::now_ms;
-use tandem_common::compat::Compat;
 use tandem_distro::receive::Sender;
 use tandem_http_api::server;
 use tandem_naming::changes::Change;
@@ -42,7 +41,7 @@ const REPETITIONS: [u32; 2] = [20, 60];
 /// Timers and new connections between two nodes add to a run, so the least of several equal runs counts.
 const RUNS: usize = 3;
 /// The stored counts, by task.
-const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/instructions.toml");
+const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../server/performance-checks/instructions.toml");
 /// Repeats a task so many times.
 type Program = fn(i32) -> LocalBoxFuture<'static, Outcome<()>>;
 const TASKS: [(&str, Program); 13] = [
@@ -144,8 +143,7 @@ impl Served {
     async fn start(size: usize) -> Outcome<Served> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?;
-        let node =
-            Node::new(Settings { compat: Compat::OF_1_4, ..Settings::loopback(std::env::temp_dir(), address.port()) });
+        let node = Node::new(Settings::loopback(std::env::temp_dir(), address.port()));
         node.status.consensus_is_ready();
         node.status.started();
         fill(&node.registry, &id(), size);
@@ -246,7 +244,7 @@ async fn digest(services: usize, times: i32) -> Outcome<()> {
 
 /// A node that can have peers, and knows none.
 fn alone() -> Arc<Node> {
-    Node::new(Settings { standalone: false, compat: Compat::OF_1_4, ..Settings::loopback(std::env::temp_dir(), 8848) })
+    Node::new(Settings { standalone: false, ..Settings::loopback(std::env::temp_dir(), 8848) })
 }
 
 /// A node with so many services of ten instances.
@@ -273,7 +271,7 @@ async fn push(subscribers: u16, times: i32) -> Outcome<()> {
     let (registry, known, count) =
         (Arc::new(Registry::new()), Arc::new(Subscribers::default()), Arc::new(PushCount::default()));
     let (changed, asked, counted) = (Arc::clone(&registry), Arc::clone(&known), Arc::clone(&count));
-    let mut settings = Settings { compat: Compat::OF_1_4, ..Settings::loopback("/nowhere", 1) };
+    let mut settings = Settings::loopback("/nowhere", 1);
     // Nobody acknowledges, and a round within the longest pause would leave everybody out.
     settings.naming.longest_push_pause = LongestPause::of(Duration::ZERO);
     tokio::spawn(Push::new(changed, asked, counted, Arc::default(), &settings).run());
