@@ -4,11 +4,15 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
+/// The settings with which `cargo tandem` builds. The same settings let the benches reuse its build of the server.
+const QUICK_BUILD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../harness/launcher/quick-build.toml");
+
 /// `cargo bench --package tandem-benches` with the arguments of this process for the benches.
 pub(crate) fn bench() -> Command {
     let mut cargo = Command::new(env!("CARGO"));
     // The harness has no benches. Selecting it gives most libraries the features that `cargo tandem` compiled.
     cargo.args(["bench", "--package", "tandem-benches", "--package", "tandem"]);
+    cargo.args(["--config", QUICK_BUILD]);
     cargo.arg("--").args(env::args_os().skip(1).filter(|it| it != "--bench"));
     // A bench starts in the folder of its package, where a relative `CARGO_TARGET_DIR` would name another folder.
     if let Some(root) = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|it| it.join("Cargo.lock").exists()) {
