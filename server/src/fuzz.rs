@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tandem_ai::library::{Kind, Package};
 use tandem_auth::resource;
-use tandem_auth::token::Tokens;
+use tandem_auth::token::TokenSigner;
 use tandem_cluster::conf_syntax;
 use tandem_cluster::member::{Member, Outcome};
 use tandem_common::compat::Compat;
@@ -197,7 +197,7 @@ fn text(bytes: &[u8]) {
     let _ = conf_syntax::parse(text);
     let _ = guard::basic_login(text);
     let _ = tandem_common::yaml::flatten(text, &mut |_| Ok(()));
-    let _ = Tokens::new(SigningKey::random(), 1).user(text, 0);
+    let _ = TokenSigner::new(SigningKey::random(), 1).user(text, 0);
     let (pattern, name) = text.split_once(' ').unwrap_or((text, text));
     resource::is_match(pattern, name);
 }

@@ -99,7 +99,9 @@ impl<'a> Registries<'a> {
     /// # Errors
     /// Without any such permission.
     pub fn permit_some_write(self) -> Result<()> {
-        Ok(self.user.map_or(Ok(()), |user| user.check_some(resource::Kind::Ai, Some(self.tenant), Action::Write))?)
+        Ok(self
+            .user
+            .map_or(Ok(()), |user| user.check_some(resource::ResourceKind::Ai, Some(self.tenant), Action::Write))?)
     }
 
     /// The instances of a service that take requests.

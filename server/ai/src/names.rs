@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde::Deserialize;
-use tandem_auth::resource::{self, Action, Kind};
+use tandem_auth::resource::{self, Action, ResourceKind};
 use tandem_config::cache::{Cache, Followed};
 use tandem_config::key::ConfigKey;
 use tandem_database::page::Page;
@@ -147,7 +147,7 @@ impl Registries<'_> {
         self,
         Listing { name, is_part, ignores_case, .. }: Listing<'_>,
     ) -> Result<Vec<ConfigKey>> {
-        self.user.map_or(Ok(()), |user| user.check_some(Kind::Ai, Some(self.tenant), Action::Read))?;
+        self.user.map_or(Ok(()), |user| user.check_some(ResourceKind::Ai, Some(self.tenant), Action::Read))?;
         let folded = |text: &str| if ignores_case { text.to_lowercase() } else { text.to_owned() };
         let pattern = format!("*{}*", folded(name));
         let is_wanted = |known: &str| {

@@ -26,8 +26,8 @@ const INVALID_CREDENTIALS: u32 = 49;
 const NO_ATTRIBUTES: [&str; 1] = ["1.1"];
 
 /// The verdict on a name and a password.
-pub(crate) enum Verdict {
-    Right(Person),
+pub(crate) enum BindResult {
+    Right(DirectoryUser),
     /// Why not, for the log.
     Wrong(String),
     /// The entry has had too many wrong passwords.
@@ -35,7 +35,7 @@ pub(crate) enum Verdict {
 }
 
 /// The entry of a user.
-pub(crate) struct Person {
+pub(crate) struct DirectoryUser {
     pub(crate) dn: String,
     /// The name under which the person is known here.
     pub(crate) name: String,
@@ -44,7 +44,7 @@ pub(crate) struct Person {
 }
 
 /// What a login needs from the node.
-pub(crate) trait Login: Sync {
+pub(crate) trait LoginContext: Sync {
     /// Waits until this entry may be tried with another password. Returns false if that would take too long.
     fn take_turn(&self, dn: &str) -> impl Future<Output = bool> + Send;
 
@@ -52,14 +52,14 @@ pub(crate) trait Login: Sync {
     fn known_like(&self, names: &[String]) -> Vec<String>;
 }
 
-struct Entry {
+struct DirectoryEntry {
     dn: String,
     /// The values of the attribute that users log in with, sorted.
     names: Vec<String>,
 }
 
 /// A connection, bound as the account that searches. Errors are sentences for the operator.
-struct Connection<'a> {
+struct DirectoryConnection<'a> {
     settings: &'a LdapSettings,
     ldap: Ldap,
     _driver: AbortOnDropHandle<()>,
@@ -70,16 +70,18 @@ pub(crate) async fn verify(
     settings: &LdapSettings,
     name: &str,
     password: &str,
-    login: &impl Login,
-) -> Result<Verdict, String> {
+    login: &impl LoginContext,
+) -> Result<BindResult, String> {
     // A bind without a password is anonymous, and succeeds. Some servers end a password at a zero byte.
     if name.trim().is_empty() || password.is_empty() || password.contains('\0') {
-        return Ok(Verdict::Wrong("the name or the password is empty".to_owned()));
+        return Ok(BindResult::Wrong("the name or the password is empty".to_owned()));
     }
     let mut failures = Vec::new();
     for url in &settings.urls {
-        match in_time(settings, async { Connection::open(settings, url).await?.verify(name, password, login).await })
-            .await
+        match in_time(settings, async {
+            DirectoryConnection::open(settings, url).await?.verify(name, password, login).await
+        })
+        .await
         {
             Ok(verdict) => return Ok(verdict),
             Err(why) => failures.push(format!("{url}: {why}")),
@@ -102,7 +104,7 @@ pub(crate) async fn look_up(settings: &LdapSettings, names: &[&str]) -> Result<V
 }
 
 async fn look_up_at(settings: &LdapSettings, url: &Url, names: &[&str]) -> Result<Vec<Option<Vec<String>>>, String> {
-    let mut connection = in_time(settings, Connection::open(settings, url)).await?;
+    let mut connection = in_time(settings, DirectoryConnection::open(settings, url)).await?;
     let mut found = Vec::new();
     for name in names {
         found.push(in_time(settings, connection.look_up(name)).await?);
@@ -118,7 +120,8 @@ async fn look_up_at(settings: &LdapSettings, url: &Url, names: &[&str]) -> Resul
 /// The cause, with the setting that it points to.
 pub async fn examine(settings: &LdapSettings, url: &Url) -> Result<(), String> {
     let attempt = async {
-        let (mut connection, LdapSettings { base, attribute, .. }) = (Connection::open(settings, url).await?, settings);
+        let (mut connection, LdapSettings { base, attribute, .. }) =
+            (DirectoryConnection::open(settings, url).await?, settings);
         if connection.users(&format!("({attribute}=*)")).await?.is_empty() {
             return Err(format!(
                 "the search account finds no entry with the attribute {attribute} below {base:?}: check \
@@ -151,7 +154,7 @@ fn options(settings: &LdapSettings, url: &Url) -> LdapConnSettings {
     options.set_config(Arc::new(ClientConfig::builder().with_root_certificates(issuers).with_no_client_auth()))
 }
 
-impl Entry {
+impl DirectoryEntry {
     /// The library's own parser panics at a malformed entry.
     fn read(entry: ResultEntry) -> Option<Self> {
         let text = |tag: StructureTag| String::from_utf8(tag.expect_primitive()?).ok().filter(|text| !text.is_empty());
@@ -160,11 +163,11 @@ impl Entry {
         let values = |attribute: StructureTag| attribute.expect_constructed()?.pop()?.expect_constructed();
         let mut names = Vec::from_iter(attributes.into_iter().flatten().filter_map(values).flatten().filter_map(text));
         names.sort_unstable();
-        Some(Entry { dn, names })
+        Some(DirectoryEntry { dn, names })
     }
 }
 
-impl<'a> Connection<'a> {
+impl<'a> DirectoryConnection<'a> {
     async fn open(settings: &'a LdapSettings, url: &Url) -> Result<Self, String> {
         let connected = LdapConnAsync::from_url_with_settings(options(settings, url), url).await;
         let (driver, mut ldap) = connected.map_err(|error| match error.to_string() {
@@ -189,16 +192,16 @@ impl<'a> Connection<'a> {
                 bound => return Err(format!("{name:?} cannot bind: {bound}")),
             }
         }
-        Ok(Connection { settings, ldap, _driver })
+        Ok(DirectoryConnection { settings, ldap, _driver })
     }
 
     /// The first two entries below the base that a filter finds.
-    async fn users(&mut self, filter: &str) -> Result<Vec<Entry>, String> {
+    async fn users(&mut self, filter: &str) -> Result<Vec<DirectoryEntry>, String> {
         let (base, ldap) = (&self.settings.base, self.ldap.with_search_options(SearchOptions::new().sizelimit(2)));
         let found =
             ldap.search(base, Scope::Subtree, filter, [&self.settings.attribute]).await.map_err(failed_search)?;
         match found.1.rc {
-            0 | SIZE_LIMIT_EXCEEDED => Ok(found.0.into_iter().filter_map(Entry::read).collect()),
+            0 | SIZE_LIMIT_EXCEEDED => Ok(found.0.into_iter().filter_map(DirectoryEntry::read).collect()),
             NO_SUCH_OBJECT => Err(format!(
                 "the search account cannot find the entry {base:?}: check {PREFIX}basedc and {PREFIX}userDn"
             )),
@@ -219,7 +222,12 @@ impl<'a> Connection<'a> {
     }
 
     /// The name of a person. A local user that exists counts, with its roles, if the directory takes its name for the entry.
-    async fn name_of(&mut self, entry: &Entry, typed: &str, login: &impl Login) -> Result<String, String> {
+    async fn name_of(
+        &mut self,
+        entry: &DirectoryEntry,
+        typed: &str,
+        login: &impl LoginContext,
+    ) -> Result<String, String> {
         let names = [&[typed.to_owned()], &entry.names[..]].concat();
         for known in login.known_like(&names) {
             let filter = format!("({}={})", self.settings.attribute, ldap_escape(&known));
@@ -232,12 +240,12 @@ impl<'a> Connection<'a> {
     }
 
     /// The first two entries with this name.
-    async fn named(&mut self, name: &str) -> Result<Vec<Entry>, String> {
+    async fn named(&mut self, name: &str) -> Result<Vec<DirectoryEntry>, String> {
         self.users(&format!("({}={})", self.settings.attribute, ldap_escape(name))).await
     }
 
     /// The roles of the groups that list an entry. `name` stands in for the names that the account may not read.
-    async fn roles_of(&mut self, entry: &Entry, name: &str) -> Result<Vec<String>, String> {
+    async fn roles_of(&mut self, entry: &DirectoryEntry, name: &str) -> Result<Vec<String>, String> {
         let uids = if entry.names.is_empty() { &[name.to_owned()][..] } else { &entry.names };
         let uids: String = uids.iter().map(|uid| format!("(memberUid={})", ldap_escape(uid))).collect();
         let is_member = format!("(|(member={0})(uniqueMember={0}){uids})", ldap_escape(&entry.dn));
@@ -261,17 +269,17 @@ impl<'a> Connection<'a> {
         }
     }
 
-    async fn verify(mut self, typed: &str, password: &str, login: &impl Login) -> Result<Verdict, String> {
+    async fn verify(mut self, typed: &str, password: &str, login: &impl LoginContext) -> Result<BindResult, String> {
         let mut found = self.named(typed).await?;
         let entry = match (found.pop(), found.pop()) {
             (Some(entry), None) => entry,
             (Some(one), Some(other)) => {
-                return Ok(Verdict::Wrong(format!("several entries have this name: {:?}", [other.dn, one.dn])));
+                return Ok(BindResult::Wrong(format!("several entries have this name: {:?}", [other.dn, one.dn])));
             }
-            (None, _) => return Ok(Verdict::Wrong("no entry has this name".to_owned())),
+            (None, _) => return Ok(BindResult::Wrong("no entry has this name".to_owned())),
         };
         if !login.take_turn(&entry.dn).await {
-            return Ok(Verdict::NotAsked);
+            return Ok(BindResult::NotAsked);
         }
         // Before the bind, because users may have no right to read entries and groups.
         let name = self.name_of(&entry, typed, login).await?;
@@ -280,8 +288,8 @@ impl<'a> Connection<'a> {
         // The verdict stands, even if the server has hung up.
         let _ = self.ldap.unbind().await;
         Ok(match bound.rc {
-            0 => Verdict::Right(Person { dn: entry.dn, name, roles }),
-            _ => Verdict::Wrong(format!("{:?} cannot bind: {bound}", entry.dn)),
+            0 => BindResult::Right(DirectoryUser { dn: entry.dn, name, roles }),
+            _ => BindResult::Wrong(format!("{:?} cannot bind: {bound}", entry.dn)),
         })
     }
 }

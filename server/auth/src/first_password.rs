@@ -17,10 +17,10 @@ use tandem_settings::auth::{AuthSettings, PASSWORD};
 use tandem_settings::exceptions::Allowance;
 use tracing::{info, warn};
 
-use super::accounts::ADMIN;
-use super::manage::{ManageError, Refusal};
+use super::account::ADMIN;
+use super::change_subject::ChangeSubject;
+use super::manage::{InvalidChange, UserChangeError};
 use super::passwords::{self, DEFAULT_HASH, THIS_NODE};
-use super::subject::Subject;
 use super::{Auth, DEFAULT_USER};
 
 /// Time between two attempts to store it. The database may not take writes yet.
@@ -28,7 +28,7 @@ const RETRY_PERIOD: Duration = Duration::from_millis(500);
 
 /// The password that this node still has to store.
 #[derive(Default)]
-pub(crate) struct FirstPassword(Mutex<Option<Wanted>>);
+pub(crate) struct FirstPassword(Mutex<Option<PasswordSource>>);
 
 impl std::fmt::Debug for FirstPassword {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -37,7 +37,7 @@ impl std::fmt::Debug for FirstPassword {
 }
 
 #[derive(Clone)]
-enum Wanted {
+enum PasswordSource {
     Stated(String),
     /// The one in this file, which is written first.
     Generated(PathBuf),
@@ -66,7 +66,8 @@ impl Auth {
         let has_default = self.accounts.in_memory(DEFAULT_USER).is_some_and(|it| *it.password == *DEFAULT_HASH);
         let is_empty = matches!(self.has_users().await, Ok(false));
         let file = settings.password_file.clone().filter(|_| settings.has_logins() && self.database.layout().is_own);
-        let wanted = settings.first_password.clone().map(Wanted::Stated).or(file.map(Wanted::Generated));
+        let wanted =
+            settings.first_password.clone().map(PasswordSource::Stated).or(file.map(PasswordSource::Generated));
         if wanted.is_none() && is_empty && settings.has_logins() {
             warn!("the database has no user, so nobody can log in: set {PASSWORD} to create the user {DEFAULT_USER}");
         }
@@ -91,20 +92,20 @@ impl Auth {
     }
 
     /// Members that start together all try, and one of them succeeds.
-    async fn store(&self, wanted: Wanted) -> Result<(), ManageError> {
-        let unusable = |path: &Path, error| ManageError::Failed(format!("{}: {error}", path.display()));
+    async fn store(&self, wanted: PasswordSource) -> Result<(), UserChangeError> {
+        let unusable = |path: &Path, error| UserChangeError::Failed(format!("{}: {error}", path.display()));
         let password = match &wanted {
-            Wanted::Stated(password) => password.clone(),
-            Wanted::Generated(path) => generated(path).map_err(|error| unusable(path, error))?,
+            PasswordSource::Stated(password) => password.clone(),
+            PasswordSource::Generated(path) => generated(path).map_err(|error| unusable(path, error))?,
         };
         self.replace_default(&password, THIS_NODE).await?;
         self.accounts.catch_up(DEFAULT_USER).await;
-        let Wanted::Generated(path) = wanted else { return Ok(()) };
+        let PasswordSource::Generated(path) = wanted else { return Ok(()) };
         // A write that has failed earlier may still have been committed, so only the stored hash tells.
         let rows = self.database.query(sql("SELECT password FROM users WHERE username = ?").bind(DEFAULT_USER)).await?;
         let hash = rows.first().map(|row| row.text("password")).transpose()?;
         if hash.as_deref() == Some(DEFAULT_HASH) {
-            return Err(ManageError::Failed(
+            return Err(UserChangeError::Failed(
                 "this node has not received the password from the other members".to_owned(),
             ));
         }
@@ -138,9 +139,9 @@ impl Auth {
     /// administrator is set up already, or this node is about to do that.
     ///
     /// # Errors
-    /// [`ManageError::Illegal`] if the caller is no operator ([`crate::Credentials::is_operator`]), or nobody could log in with
+    /// [`UserChangeError::Illegal`] if the caller is no operator ([`crate::Credentials::is_operator`]), or nobody could log in with
     /// the password. Also when the database fails.
-    pub async fn set_up_admin(&self, password: &str, asker: Asker, is_operator: bool) -> Result<bool, ManageError> {
+    pub async fn set_up_admin(&self, password: &str, asker: Asker, is_operator: bool) -> Result<bool, UserChangeError> {
         if self.lacks_first_password() || self.is_set_up().await? {
             return Ok(false);
         }
@@ -149,7 +150,7 @@ impl Auth {
                 let (address, line) = (asker.address, Allowance::FirstPassword.line(&self.allowed));
                 warn!(%address, "refused: only operators may set the first password; set {PASSWORD}, or add {line}");
             }
-            return Err(ManageError::Illegal(Refusal::Stranger(format!(
+            return Err(UserChangeError::Illegal(InvalidChange::Stranger(format!(
                 "the first password of the user {DEFAULT_USER} can be set only by {PASSWORD}, by `tandem-server reset-password`, \
                  or from an address in tandem.peer.trusted"
             ))));
@@ -158,7 +159,7 @@ impl Auth {
     }
 
     /// Returns whether this call has set the first password.
-    async fn replace_default(&self, password: &str, asker: Asker) -> Result<bool, ManageError> {
+    async fn replace_default(&self, password: &str, asker: Asker) -> Result<bool, UserChangeError> {
         let has_users = self.has_users().await?;
         if self.is_set_up().await? {
             return Ok(false);
@@ -167,7 +168,7 @@ impl Auth {
         let update = sql("UPDATE users SET password = ? WHERE username = ? AND password = ?");
         let is_first = if has_users {
             let update = update.bind(hash).bind(DEFAULT_USER).bind(DEFAULT_HASH);
-            let matched = self.accounts.write(vec![Subject::User(DEFAULT_USER.into())], vec![update]).await?;
+            let matched = self.accounts.write(vec![ChangeSubject::User(DEFAULT_USER.into())], vec![update]).await?;
             matched.first().is_some_and(|rows| *rows > 0)
         } else {
             self.add_user(DEFAULT_USER, &hash, Some(ADMIN)).await?

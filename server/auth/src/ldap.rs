@@ -17,9 +17,9 @@ use tandem_settings::ldap::LdapSettings;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::directory::{self, Person, Verdict, folded};
+use super::change_subject::ChangeSubject;
+use super::directory::{self, BindResult, DirectoryUser, folded};
 use super::passwords::TOO_MANY_GUESSES;
-use super::subject::Subject;
 use super::{Auth, Denied, User};
 
 /// The beginning of the local name. Official nodes store such a user with the password `nacos`.
@@ -39,7 +39,7 @@ pub(crate) fn is_of_directory(name: &str) -> bool {
 }
 
 #[derive(Debug)]
-pub(crate) struct Logins {
+pub(crate) struct LdapLogins {
     pub(crate) settings: LdapSettings,
     asking: Arc<Budget>,
     /// The local name and the time of recent logins, by the digest of name and password.
@@ -56,7 +56,7 @@ impl Auth {
     /// Logs in a local user, or else one of the directory.
     pub(crate) async fn log_in_with(
         &self,
-        logins: &Logins,
+        logins: &LdapLogins,
         (name, password): (&str, &str),
         credentials: super::Credentials<'_>,
     ) -> Result<User, Denied> {
@@ -78,7 +78,8 @@ impl Auth {
             Err(Denied::UnknownUser) => {}
             decided => return decided,
         }
-        let Person { dn, name: known, roles } = logins.ask(name, password, Attempt { auth: self, asker }).await?;
+        let DirectoryUser { dn, name: known, roles } =
+            logins.ask(name, password, LoginAttempt { auth: self, asker }).await?;
         [name, &of_entry(&dn)].into_iter().for_each(|counted| self.passwords.accept(counted, asker));
         let local = self.local_user(&known, logins.settings.is_case_sensitive, asker).await?;
         if let Some(account) = self.accounts.get(&local).await {
@@ -177,7 +178,11 @@ impl Auth {
         user: &str,
         role: &str,
     ) -> Result<(), DatabaseError> {
-        match self.accounts.write(vec![Subject::User(user.into())], vec![sql(statement).bind(user).bind(role)]).await {
+        match self
+            .accounts
+            .write(vec![ChangeSubject::User(user.into())], vec![sql(statement).bind(user).bind(role)])
+            .await
+        {
             Ok(_) => audit::done(action, format_args!("{role} of {user}, by its group")),
             Err(DatabaseError::Duplicate(_)) => {}
             Err(error) => return Err(error),
@@ -192,12 +197,12 @@ fn of_entry(dn: &str) -> String {
 }
 
 /// A login that is under way.
-struct Attempt<'a> {
+struct LoginAttempt<'a> {
     auth: &'a Auth,
     asker: Asker,
 }
 
-impl directory::Login for Attempt<'_> {
+impl directory::LoginContext for LoginAttempt<'_> {
     async fn take_turn(&self, dn: &str) -> bool {
         self.auth.passwords.take_turn(&of_entry(dn), self.asker).await.is_ok()
     }
@@ -212,21 +217,21 @@ impl directory::Login for Attempt<'_> {
     }
 }
 
-impl Logins {
+impl LdapLogins {
     pub(crate) fn new(settings: LdapSettings) -> Self {
-        Logins { settings, asking: Budget::new(AT_ONCE), recent: Mutex::default(), log: Seldom::every(LOG_PERIOD) }
+        LdapLogins { settings, asking: Budget::new(AT_ONCE), recent: Mutex::default(), log: Seldom::every(LOG_PERIOD) }
     }
 
     /// The person with this name and password. Only the log gets the cause of a failure.
-    async fn ask(&self, name: &str, password: &str, attempt: Attempt<'_>) -> Result<Person, Denied> {
+    async fn ask(&self, name: &str, password: &str, attempt: LoginAttempt<'_>) -> Result<DirectoryUser, Denied> {
         let mut place = self.asking.open(attempt.asker);
         if !place.grow_within(1, PATIENCE).await {
             return Err(Denied::Failed("too many logins at once".to_owned()));
         }
         match directory::verify(&self.settings, name, password, &attempt).await {
-            Ok(Verdict::Right(person)) => Ok(person),
-            Ok(Verdict::NotAsked) => Err(Denied::Failed(TOO_MANY_GUESSES.to_owned())),
-            Ok(Verdict::Wrong(why)) => {
+            Ok(BindResult::Right(person)) => Ok(person),
+            Ok(BindResult::NotAsked) => Err(Denied::Failed(TOO_MANY_GUESSES.to_owned())),
+            Ok(BindResult::Wrong(why)) => {
                 if self.log.is_due() {
                     info!(user = ?name, ?why, "the LDAP directory rejected a login");
                 }

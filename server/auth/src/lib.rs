@@ -12,40 +12,40 @@
 //! - [`resource`]: names of what is guarded, and the patterns of permissions; `expression`: those as official nodes read them
 //! - [`lockouts`]: users whom only official nodes let in
 
-pub mod accounts;
-mod cache;
+pub mod account;
+mod account_cache;
+mod account_store;
+mod change_subject;
 pub mod directory;
-mod expression;
 mod first_password;
-mod guesses;
-mod known;
 mod ldap;
+mod ldap_recheck;
 pub mod lockouts;
+mod login_throttle;
 pub mod manage;
 mod new_user;
 pub mod passwords;
-mod recheck;
+mod permission_regex;
 pub mod resource;
 mod role;
 pub mod sessions;
-mod subject;
 mod tables;
 pub mod token;
-mod verified;
+mod verified_token;
 
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use accounts::Account;
-use cache::Accounts;
+use account::Account;
+use account_store::AccountStore;
 use first_password::FirstPassword;
 use futures::FutureExt as _;
 use parking_lot::RwLock;
-use passwords::{DEFAULT_HASH, Passwords};
-use resource::{Action, Kind};
-use sessions::Sessions;
+use passwords::{DEFAULT_HASH, PasswordChecker};
+use resource::{Action, ResourceKind};
+use sessions::SessionState;
 use tandem_common::budget::Asker;
 use tandem_common::tasks::Tasks;
 use tandem_common::telemetry::logs::Seldom;
@@ -54,9 +54,9 @@ use tandem_database::{Database, DatabaseError};
 use tandem_settings::Settings;
 use tandem_settings::auth::AuthSettings;
 use tandem_settings::exceptions::Allowance;
-use token::Tokens;
+use token::TokenSigner;
 use tracing::warn;
-use verified::Verified;
+use verified_token::VerifiedToken;
 
 /// Time between two lines of the log about the default password.
 const WARNING_PERIOD: Duration = Duration::from_secs(30);
@@ -114,7 +114,7 @@ pub struct User {
     /// The name.
     pub name: String,
     /// The token of the request, if it had one.
-    token: Option<Arc<Verified>>,
+    token: Option<Arc<VerifiedToken>>,
     /// Whether a stranger has logged in with the default password, which only an open node allows.
     is_open: bool,
     account: Arc<Account>,
@@ -159,12 +159,12 @@ impl User {
     }
 
     /// Whether one permission covers everything of a kind in a namespace, so that a list need not ask for each entry.
-    pub fn may_all(&self, kind: Kind, namespace: &str, action: Action) -> bool {
+    pub fn may_all(&self, kind: ResourceKind, namespace: &str, action: Action) -> bool {
         self.account.may_all(kind, namespace, action)
     }
 
     /// Whether the user has a permission for anything of a kind, in one namespace or in any.
-    pub fn may_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> bool {
+    pub fn may_some(&self, kind: ResourceKind, namespace: Option<&str>, action: Action) -> bool {
         self.account.may_some(kind, namespace, action)
     }
 
@@ -185,7 +185,7 @@ impl User {
     ///
     /// # Errors
     /// [`Denied::NotAllowed`].
-    pub fn check_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> Result<(), Denied> {
+    pub fn check_some(&self, kind: ResourceKind, namespace: Option<&str>, action: Action) -> Result<(), Denied> {
         match self.may_some(kind, namespace, action) {
             true => Ok(()),
             false => Err(self.denial(&resource::of(namespace.unwrap_or("*"), "", kind, ""), action)),
@@ -203,11 +203,11 @@ pub fn not_allowed(resource: &str, action: Action) -> Denied {
 #[derive(Debug)]
 pub struct Auth {
     database: Arc<Database>,
-    accounts: Arc<Accounts>,
-    passwords: Passwords,
-    tokens: RwLock<Tokens>,
-    sessions: Sessions,
-    ldap: Option<ldap::Logins>,
+    accounts: Arc<AccountStore>,
+    passwords: PasswordChecker,
+    tokens: RwLock<TokenSigner>,
+    sessions: SessionState,
+    ldap: Option<ldap::LdapLogins>,
     /// Whether any caller must log in.
     is_enabled: AtomicBool,
     allowed: Vec<Allowance>,
@@ -222,15 +222,15 @@ impl Auth {
     /// When the database does not answer.
     pub async fn open(database: Arc<Database>, settings: &Settings, tasks: &Tasks) -> Result<Arc<Self>, DatabaseError> {
         let own = &settings.auth;
-        let accounts = Arc::new(Accounts::open(Arc::clone(&database), own.is_cached, &settings.allowances).await?);
+        let accounts = Arc::new(AccountStore::open(Arc::clone(&database), own.is_cached, &settings.allowances).await?);
         tasks.keep("users and permissions", Arc::clone(&accounts).keep_reloading());
         let auth = Arc::new(Auth {
             database,
             accounts,
-            passwords: Passwords::new(settings.limits.password_hashes),
-            tokens: Tokens::new(own.key.clone(), own.valid_seconds).into(),
-            sessions: Sessions::new(),
-            ldap: settings.ldap.clone().map(ldap::Logins::new),
+            passwords: PasswordChecker::new(settings.limits.password_hashes),
+            tokens: TokenSigner::new(own.key.clone(), own.valid_seconds).into(),
+            sessions: SessionState::new(),
+            ldap: settings.ldap.clone().map(ldap::LdapLogins::new),
             is_enabled: own.has_logins().into(),
             allowed: settings.allowances.clone(),
             first_password: FirstPassword::default(),
@@ -243,7 +243,7 @@ impl Auth {
     /// Applies changed settings.
     pub async fn reconfigure(self: &Arc<Self>, settings: &AuthSettings, tasks: &Tasks) {
         self.provide_first_password(settings, tasks).await;
-        *self.tokens.write() = Tokens::new(settings.key.clone(), settings.valid_seconds);
+        *self.tokens.write() = TokenSigner::new(settings.key.clone(), settings.valid_seconds);
         self.is_enabled.store(settings.has_logins(), Ordering::Relaxed);
         self.accounts.set_cached(settings.is_cached);
         self.accounts.touch();

@@ -4,7 +4,7 @@ use tandem_common::limits::truncated;
 use tandem_database::{Database, DatabaseError, sql};
 use tandem_settings::exceptions::Allowance;
 
-use super::{DEFAULT_USER, expression, tables};
+use super::{DEFAULT_USER, permission_regex, tables};
 
 /// Maximum number of permissions that are named, and of the characters of each.
 const NAMED_MAX: usize = 20;
@@ -30,7 +30,7 @@ pub async fn narrowed_permissions(database: &Database, allowed: &[Allowance]) ->
     let mut sentences = Vec::new();
     for row in database.query(sql(in_use).of_any_size()).await? {
         let (role, resource) = (row.text("role")?, row.text("resource")?);
-        let way_out = match expression::is_meant(&resource).then(|| expression::compile(&resource)) {
+        let way_out = match permission_regex::is_meant(&resource).then(|| permission_regex::compile(&resource)) {
             Some(None) => "that this node cannot parse: replace it with permissions that use the wildcard *".to_owned(),
             Some(Some(_)) if !allowed.contains(&Allowance::RegexPermissions) => {
                 format!(

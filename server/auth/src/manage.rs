@@ -10,16 +10,16 @@ use tandem_database::statement::md5;
 use tandem_database::{Database, DatabaseError, Parameter, Row, Statement, sql};
 use tandem_settings::exceptions::Allowance;
 
-use super::accounts::ADMIN;
-use super::subject::Subject;
+use super::account::ADMIN;
+use super::change_subject::ChangeSubject;
 use super::{Auth, DEFAULT_USER, Denied, NAME_BYTES_MAX, is_default, tables};
 
 /// A change that was not made.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ManageError {
+pub enum UserChangeError {
     /// Refused: a name that is taken, unknown or reserved.
     #[error("{0}")]
-    Illegal(Refusal),
+    Illegal(InvalidChange),
     /// The database or the hashing failed.
     #[error("{0}")]
     Failed(String),
@@ -28,7 +28,7 @@ pub enum ManageError {
 /// Why a change is refused. The texts are those of the APIs.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs, reason = "each has its text")]
-pub enum Refusal {
+pub enum InvalidChange {
     #[error("user '{0}' already exist!")]
     UserExists(String),
     #[error("user {0} not exist!")]
@@ -61,21 +61,25 @@ pub enum Refusal {
     Unfit(String),
 }
 
-impl From<Refusal> for ManageError {
-    fn from(refusal: Refusal) -> Self {
-        ManageError::Illegal(refusal)
+impl From<InvalidChange> for UserChangeError {
+    fn from(refusal: InvalidChange) -> Self {
+        UserChangeError::Illegal(refusal)
     }
 }
 
-impl From<DatabaseError> for ManageError {
+impl From<DatabaseError> for UserChangeError {
     fn from(error: DatabaseError) -> Self {
-        if error.is_unfit() { Refusal::Unfit(error.to_string()).into() } else { ManageError::Failed(error.to_string()) }
+        if error.is_unfit() {
+            InvalidChange::Unfit(error.to_string()).into()
+        } else {
+            UserChangeError::Failed(error.to_string())
+        }
     }
 }
 
-impl From<Denied> for ManageError {
+impl From<Denied> for UserChangeError {
     fn from(error: Denied) -> Self {
-        ManageError::Failed(error.to_string())
+        UserChangeError::Failed(error.to_string())
     }
 }
 
@@ -92,7 +96,7 @@ const HIDDEN: &str = "**********************************************************
 
 /// A role of a user.
 #[derive(Debug, PartialEq, Eq, serde::Serialize)]
-pub struct Role {
+pub struct ListedRole {
     /// Its name.
     pub role: Arc<str>,
     /// Name of the user.
@@ -101,7 +105,7 @@ pub struct Role {
 
 /// A right of a role.
 #[derive(Debug, PartialEq, Eq, serde::Serialize)]
-pub struct Permission {
+pub struct ListedPermission {
     /// The role.
     pub role: Arc<str>,
     /// Pattern of the resources.
@@ -112,7 +116,7 @@ pub struct Permission {
 
 /// Narrows a list. An empty text narrows nothing.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Filter<'a> {
+pub struct NameFilter<'a> {
     /// The name of a user.
     pub user: &'a str,
     /// The name of a role.
@@ -139,9 +143,11 @@ fn password_of(user: &str, hash: &str) -> Statement {
     sql("UPDATE users SET password = ? WHERE username = ?").bind(hash).bind(user)
 }
 
-fn check_lengths(texts: &[&str]) -> Result<(), ManageError> {
+fn check_lengths(texts: &[&str]) -> Result<(), UserChangeError> {
     match texts.iter().any(|text| text.len() > NAME_BYTES_MAX) {
-        true => Err(Refusal::Unfit(format!("a name, resource or action has at most {NAME_BYTES_MAX} bytes")).into()),
+        true => {
+            Err(InvalidChange::Unfit(format!("a name, resource or action has at most {NAME_BYTES_MAX} bytes")).into())
+        }
         false => Ok(()),
     }
 }
@@ -151,18 +157,28 @@ impl Auth {
     ///
     /// # Errors
     /// A page or size that is not positive, or no answer of the database.
-    pub async fn users(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<ListedUser>, ManageError> {
+    pub async fn users(
+        &self,
+        filter: NameFilter<'_>,
+        page: i32,
+        size: i32,
+    ) -> Result<Page<ListedUser>, UserChangeError> {
         let user = |row: &Row| Ok(ListedUser { username: row.text("username")?, password: HIDDEN });
         // The second column keeps SQLite from reading the index, which has another order than official nodes.
-        self.page("username, enabled", "users", Filter { role: "", ..filter }, page, size, user).await
+        self.page("username, enabled", "users", NameFilter { role: "", ..filter }, page, size, user).await
     }
 
     /// A page of the roles that pass a filter.
     ///
     /// # Errors
     /// As [`Auth::users`].
-    pub async fn roles(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<Role>, ManageError> {
-        let role = |row: &Row| Ok(Role { role: row.text("role")?, username: row.text("username")? });
+    pub async fn roles(
+        &self,
+        filter: NameFilter<'_>,
+        page: i32,
+        size: i32,
+    ) -> Result<Page<ListedRole>, UserChangeError> {
+        let role = |row: &Row| Ok(ListedRole { role: row.text("role")?, username: row.text("username")? });
         self.page("role, username", "roles", filter, page, size, role).await
     }
 
@@ -170,18 +186,28 @@ impl Auth {
     ///
     /// # Errors
     /// As [`Auth::users`].
-    pub async fn permissions(&self, filter: Filter<'_>, page: i32, size: i32) -> Result<Page<Permission>, ManageError> {
+    pub async fn permissions(
+        &self,
+        filter: NameFilter<'_>,
+        page: i32,
+        size: i32,
+    ) -> Result<Page<ListedPermission>, UserChangeError> {
         let permission = |row: &Row| {
-            Ok(Permission { role: row.text("role")?, resource: row.text("resource")?, action: row.text("action")? })
+            Ok(ListedPermission {
+                role: row.text("role")?,
+                resource: row.text("resource")?,
+                action: row.text("action")?,
+            })
         };
-        self.page("role, resource, action", "permissions", Filter { user: "", ..filter }, page, size, permission).await
+        self.page("role, resource, action", "permissions", NameFilter { user: "", ..filter }, page, size, permission)
+            .await
     }
 
     /// Whether a role has this permission, or one to read and write the resource.
     ///
     /// # Errors
     /// When the database does not answer.
-    pub async fn has_permission(&self, role: &str, resource: &str, action: &str) -> Result<bool, ManageError> {
+    pub async fn has_permission(&self, role: &str, resource: &str, action: &str) -> Result<bool, UserChangeError> {
         let found = sql("SELECT role FROM permissions WHERE role = ? AND resource = ? AND action IN (?, 'rw')");
         Ok(!self.database.query(found.bind(role).bind(resource).bind(action)).await?.is_empty())
     }
@@ -190,7 +216,7 @@ impl Auth {
     ///
     /// # Errors
     /// When the database does not answer.
-    pub async fn users_like(&self, part: &str) -> Result<Vec<Arc<str>>, ManageError> {
+    pub async fn users_like(&self, part: &str) -> Result<Vec<Arc<str>>, UserChangeError> {
         self.names_containing("users", "username", part).await
     }
 
@@ -198,7 +224,7 @@ impl Auth {
     ///
     /// # Errors
     /// When the database does not answer.
-    pub async fn roles_like(&self, part: &str) -> Result<Vec<Arc<str>>, ManageError> {
+    pub async fn roles_like(&self, part: &str) -> Result<Vec<Arc<str>>, UserChangeError> {
         self.names_containing("roles", "role", part).await
     }
 
@@ -206,10 +232,10 @@ impl Auth {
     ///
     /// # Errors
     /// A name that is taken, or a password that nobody could log in with.
-    pub async fn create_user(&self, name: &str, password: &str, asker: Asker) -> Result<(), ManageError> {
+    pub async fn create_user(&self, name: &str, password: &str, asker: Asker) -> Result<(), UserChangeError> {
         let create = async {
             check_lengths(&[name])?;
-            let taken = || ManageError::from(Refusal::UserExists(name.to_owned()));
+            let taken = || UserChangeError::from(InvalidChange::UserExists(name.to_owned()));
             if self.user_exists(name).await? {
                 return Err(taken());
             }
@@ -225,7 +251,7 @@ impl Auth {
     ///
     /// # Errors
     /// An administrator stays.
-    pub async fn delete_user(&self, name: &str) -> Result<(), ManageError> {
+    pub async fn delete_user(&self, name: &str) -> Result<(), UserChangeError> {
         let others = self.other_spellings(name).await;
         let names = || others.iter().map(|other| &**other).chain([name]);
         let delete = async {
@@ -233,14 +259,14 @@ impl Auth {
             for name in names() {
                 // The database decides, because MySQL ignores the case of names when it deletes.
                 if self.finds(sql(admins(&self.database)).and(" AND u.username = ?").bind(name)).await? {
-                    return Err(ManageError::from(Refusal::AdminStays(name.to_owned())));
+                    return Err(UserChangeError::from(InvalidChange::AdminStays(name.to_owned())));
                 }
-                subjects.push(Subject::User(name.into()));
+                subjects.push(ChangeSubject::User(name.into()));
                 statements.extend([sql("DELETE FROM users WHERE username = ?").bind(name), roles_of(name)]);
                 for row in self.database.query(sql("SELECT role FROM roles WHERE username = ?").bind(name)).await? {
                     let role = row.text("role")?;
                     statements.push(orphans_of(&self.database, &role));
-                    subjects.push(Subject::Permissions(role));
+                    subjects.push(ChangeSubject::Permissions(role));
                 }
             }
             self.accounts.write(subjects, statements).await?;
@@ -254,14 +280,14 @@ impl Auth {
     ///
     /// # Errors
     /// An unknown user, or a password that nobody could log in with.
-    pub async fn change_password(&self, name: &str, password: &str, asker: Asker) -> Result<(), ManageError> {
+    pub async fn change_password(&self, name: &str, password: &str, asker: Asker) -> Result<(), UserChangeError> {
         let change = async {
             self.need_user(name).await?;
             if self.has_directory() && super::ldap::is_of_directory(name) {
-                return Err(ManageError::from(Refusal::InDirectory(name.to_owned())));
+                return Err(UserChangeError::from(InvalidChange::InDirectory(name.to_owned())));
             }
             let hash = self.passwords.hash(self.usable(name, password)?, true, asker).await?;
-            Ok(self.change(Subject::User(name.into()), vec![password_of(name, &hash)]).await?)
+            Ok(self.change(ChangeSubject::User(name.into()), vec![password_of(name, &hash)]).await?)
         };
         audit::changed("user.password", name, change.await)
     }
@@ -270,7 +296,7 @@ impl Auth {
     ///
     /// # Errors
     /// When the database does not answer.
-    pub async fn password_version(&self, name: &str) -> Result<String, ManageError> {
+    pub async fn password_version(&self, name: &str) -> Result<String, UserChangeError> {
         let rows = self.database.query(sql("SELECT password FROM users WHERE username = ?").bind(name)).await?;
         let Some(row) = rows.first() else { return Ok(String::new()) };
         Ok(md5(row.text("password")?.as_bytes()))
@@ -281,7 +307,7 @@ impl Auth {
     ///
     /// # Errors
     /// An unknown user beside an administrator, or no answer of the database.
-    pub async fn reset_password(&self, name: &str, hash: &str) -> Result<(), ManageError> {
+    pub async fn reset_password(&self, name: &str, hash: &str) -> Result<(), UserChangeError> {
         let mut statements = vec![password_of(name, hash)];
         if self.finds(sql(admins(&self.database))).await? {
             self.need_user(name).await?;
@@ -291,24 +317,24 @@ impl Auth {
             let added = self.add_user(name, hash, Some(ADMIN)).await;
             return Ok(audit::changed("user.password", name, added).map(drop)?);
         }
-        Ok(audit::changed("user.password", name, self.change(Subject::User(name.into()), statements).await)?)
+        Ok(audit::changed("user.password", name, self.change(ChangeSubject::User(name.into()), statements).await)?)
     }
 
     /// Gives a user a role.
     ///
     /// # Errors
     /// An unknown user, or the role of administrators.
-    pub async fn add_role(&self, role: &str, user: &str) -> Result<(), ManageError> {
+    pub async fn add_role(&self, role: &str, user: &str) -> Result<(), UserChangeError> {
         let add = async {
             check_lengths(&[role])?;
             if !self.user_exists(user).await? {
-                return Err(Refusal::NoUserForRole(user.to_owned()).into());
+                return Err(InvalidChange::NoUserForRole(user.to_owned()).into());
             }
             if role.trim_end().eq_ignore_ascii_case(ADMIN) {
-                return Err(Refusal::ReservedRole.into());
+                return Err(InvalidChange::ReservedRole.into());
             }
             let insert = sql("INSERT INTO roles (role, username) VALUES (?, ?)").bind(role).bind(user);
-            self.add(Subject::User(user.into()), insert).await
+            self.add(ChangeSubject::User(user.into()), insert).await
         };
         let added = add.await;
         audit::changed("role.grant", format_args!("{role} to {user}"), added)
@@ -318,7 +344,7 @@ impl Auth {
     ///
     /// # Errors
     /// When no administrator would be left, or it was not written.
-    pub async fn delete_role(&self, role: &str, user: Option<&str>) -> Result<(), ManageError> {
+    pub async fn delete_role(&self, role: &str, user: Option<&str>) -> Result<(), UserChangeError> {
         let delete = async {
             let of_user = if user.is_some() { " AND username = ?" } else { "" };
             let matched = |verb: &str, more: &str| {
@@ -327,11 +353,12 @@ impl Auth {
             // One statement, so that two administrators cannot remove each other. MySQL needs the derived table.
             let others = format!(" OR EXISTS (SELECT 1 FROM ({} AND u.username <> ?) admins)", admins(&self.database));
             let is_allowed = format!("(role <> '{ADMIN}'{})", if user.is_some() { &*others } else { "" });
-            let subject = user.map_or_else(|| Subject::Holders(role.into()), |user| Subject::User(user.into()));
+            let subject =
+                user.map_or_else(|| ChangeSubject::Holders(role.into()), |user| ChangeSubject::User(user.into()));
             let statements = vec![matched("DELETE", &is_allowed).bind_all(user), orphans_of(&self.database, role)];
-            self.accounts.write(vec![subject, Subject::Permissions(role.into())], statements).await?;
+            self.accounts.write(vec![subject, ChangeSubject::Permissions(role.into())], statements).await?;
             match self.finds(matched("SELECT role", &format!("role = '{ADMIN}'"))).await? {
-                true => Err(Refusal::LastAdmin.into()),
+                true => Err(InvalidChange::LastAdmin.into()),
                 false => Ok(()),
             }
         };
@@ -343,14 +370,14 @@ impl Auth {
     ///
     /// # Errors
     /// A role without users.
-    pub async fn add_permission(&self, role: &str, resource: &str, action: &str) -> Result<(), ManageError> {
+    pub async fn add_permission(&self, role: &str, resource: &str, action: &str) -> Result<(), UserChangeError> {
         let add = async {
             check_lengths(&[resource, action])?;
             if !self.finds(sql("SELECT role FROM roles WHERE role = ? LIMIT 1").bind(role)).await? {
-                return Err(Refusal::NoRole(role.to_owned()).into());
+                return Err(InvalidChange::NoRole(role.to_owned()).into());
             }
             let insert = sql("INSERT INTO permissions (role, resource, action) VALUES (?, ?, ?)");
-            self.add(Subject::Permissions(role.into()), insert.bind(role).bind(resource).bind(action)).await
+            self.add(ChangeSubject::Permissions(role.into()), insert.bind(role).bind(resource).bind(action)).await
         };
         let added = add.await;
         audit::changed("permission.grant", format_args!("{resource} ({action}) to {role}"), added)
@@ -360,28 +387,28 @@ impl Auth {
     ///
     /// # Errors
     /// When it was not written.
-    pub async fn delete_permission(&self, role: &str, resource: &str, action: &str) -> Result<(), ManageError> {
+    pub async fn delete_permission(&self, role: &str, resource: &str, action: &str) -> Result<(), UserChangeError> {
         let delete = sql("DELETE FROM permissions WHERE role = ? AND resource = ? AND action = ?");
         let delete = delete.bind(role).bind(resource).bind(action);
-        let deleted = self.change(Subject::Permissions(role.into()), vec![delete]).await;
+        let deleted = self.change(ChangeSubject::Permissions(role.into()), vec![delete]).await;
         Ok(audit::changed("permission.revoke", format_args!("{resource} ({action}) from {role}"), deleted)?)
     }
 
     /// A new password, unless every login with it would be refused.
-    pub(crate) fn usable<'a>(&self, name: &str, password: &'a str) -> Result<&'a str, ManageError> {
+    pub(crate) fn usable<'a>(&self, name: &str, password: &'a str) -> Result<&'a str, UserChangeError> {
         if password.is_empty() {
-            return Err(Refusal::EmptyPassword.into());
+            return Err(InvalidChange::EmptyPassword.into());
         }
         let is_allowed = self.allowed.contains(&Allowance::DefaultPassword);
         let is_of_admin = name.trim_end().eq_ignore_ascii_case(DEFAULT_USER);
         if is_default(password) && (is_of_admin && !is_allowed || super::ldap::is_of_directory(name)) {
-            return Err(Refusal::KnownPassword(Allowance::DefaultPassword.line(&self.allowed)).into());
+            return Err(InvalidChange::KnownPassword(Allowance::DefaultPassword.line(&self.allowed)).into());
         }
         Ok(password)
     }
 
-    async fn need_user(&self, name: &str) -> Result<(), ManageError> {
-        let unknown = || Refusal::NoUser(name.to_owned()).into();
+    async fn need_user(&self, name: &str) -> Result<(), UserChangeError> {
+        let unknown = || InvalidChange::NoUser(name.to_owned()).into();
         self.user_exists(name).await?.then_some(()).ok_or_else(unknown)
     }
 
@@ -394,7 +421,7 @@ impl Auth {
     }
 
     /// Inserts a row unless it exists.
-    async fn add(&self, subject: Subject, insert: Statement) -> Result<(), ManageError> {
+    async fn add(&self, subject: ChangeSubject, insert: Statement) -> Result<(), UserChangeError> {
         match self.change(subject, vec![insert]).await {
             Err(DatabaseError::Duplicate(_)) => Ok(()),
             done => Ok(done?),
@@ -402,12 +429,12 @@ impl Auth {
     }
 
     /// Writes, then refreshes the cache.
-    async fn change(&self, subject: Subject, statements: Vec<Statement>) -> Result<(), DatabaseError> {
+    async fn change(&self, subject: ChangeSubject, statements: Vec<Statement>) -> Result<(), DatabaseError> {
         self.accounts.write(vec![subject], statements).await.map(drop)
     }
 
     /// Returns the values of a column that contain a text.
-    async fn names_containing(&self, table: &str, column: &str, part: &str) -> Result<Vec<Arc<str>>, ManageError> {
+    async fn names_containing(&self, table: &str, column: &str, part: &str) -> Result<Vec<Arc<str>>, UserChangeError> {
         let position = self.database.dialect().position(column, "?");
         let text = format!("SELECT {column} AS name FROM {table} WHERE {position} > 0");
         let rows = self.database.query(sql(text).bind(part)).await?;
@@ -419,13 +446,13 @@ impl Auth {
         &self,
         columns: &str,
         table: &str,
-        filter: Filter<'_>,
+        filter: NameFilter<'_>,
         page: i32,
         size: i32,
         read: impl Fn(&Row) -> Result<T, DatabaseError>,
-    ) -> Result<Page<T>, ManageError> {
+    ) -> Result<Page<T>, UserChangeError> {
         if page <= 0 || size <= 0 {
-            return Err(Refusal::Unfit("pageNo and pageSize must be greater than zero".to_owned()).into());
+            return Err(InvalidChange::Unfit("pageNo and pageSize must be greater than zero".to_owned()).into());
         }
         let named = [("username", filter.user), ("role", filter.role)].into_iter().filter(|(_, text)| !text.is_empty());
         let operator = if filter.is_blur { "LIKE" } else { "=" };

@@ -3,7 +3,7 @@
 use tandem_database::{DatabaseError, sql};
 
 use super::Auth;
-use super::subject::Subject;
+use super::change_subject::ChangeSubject;
 
 /// The user that this transaction has added: its hash has a salt of its own.
 const ADDED: &str = "FROM users WHERE username = ? AND password = ?";
@@ -26,7 +26,7 @@ impl Auth {
         statements.push(left_behind.bind(name).bind(name).bind(hash));
         let grant = sql(format!("INSERT INTO roles (username, role) SELECT username, ? {ADDED}"));
         statements.extend(role.map(|role| grant.bind(role).bind(name).bind(hash)));
-        match self.accounts.write(vec![Subject::User(name.into())], statements).await {
+        match self.accounts.write(vec![ChangeSubject::User(name.into())], statements).await {
             Err(DatabaseError::Duplicate(_)) => Ok(false),
             matched => Ok(matched?.get(inserting).is_some_and(|rows| *rows > 0)),
         }

@@ -18,7 +18,7 @@ use tandem_settings::auth::SigningKey;
 use tokio::sync::{OnceCell, Semaphore};
 
 use super::Denied;
-use super::guesses::Guesses;
+use super::login_throttle::LoginThrottle;
 
 /// The cost that official nodes use: about 70 ms of processor time for each hash.
 const COST: u32 = 10;
@@ -38,7 +38,7 @@ type Checks = HashMap<(String, [u8; 32]), Weak<OnceCell<bool>>>;
 
 /// Hashes and compares passwords, without letting logins take all processors.
 #[derive(Debug)]
-pub(crate) struct Passwords {
+pub(crate) struct PasswordChecker {
     /// Running and waiting computations, shared by client addresses.
     waiting: Arc<Budget>,
     /// Running computations.
@@ -47,20 +47,20 @@ pub(crate) struct Passwords {
     /// send the password with every request: only the first one computes a hash.
     confirmed: Mutex<HashMap<String, [u8; 32]>>,
     checks: Mutex<Checks>,
-    guesses: Guesses,
+    guesses: LoginThrottle,
     key: SigningKey,
 }
 
-impl Passwords {
+impl PasswordChecker {
     /// At most `waiting` hashes at once.
     pub(crate) fn new(waiting: Shares) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        Passwords {
+        PasswordChecker {
             waiting: Budget::new(waiting),
             turns: Semaphore::new((processors / 2).max(1)),
             confirmed: Mutex::default(),
             checks: Mutex::default(),
-            guesses: Guesses::default(),
+            guesses: LoginThrottle::default(),
             key: SigningKey::random(),
         }
     }
@@ -194,7 +194,7 @@ mod tests {
 
     #[tokio::test]
     async fn hashes_are_those_of_official_nodes() {
-        let passwords = Passwords::new(Shares { all: 4, reserved: 0 });
+        let passwords = PasswordChecker::new(Shares { all: 4, reserved: 0 });
         assert_eq!(passwords.is_right("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));
         assert_eq!(passwords.is_right("nacos", None, "nacos", ASKER).await, Ok(false));
         let hash = passwords.hash("Y!k+#t@3%&Z", true, ASKER).await.unwrap();
@@ -208,7 +208,7 @@ mod tests {
 
     #[tokio::test]
     async fn logins_with_one_password_share_one_place() {
-        let passwords = Passwords::new(Shares { all: 4, reserved: 0 });
+        let passwords = PasswordChecker::new(Shares { all: 4, reserved: 0 });
         let mut logins = Box::pin(futures::future::join_all(
             (0..300).map(|_| passwords.is_right("nacos", Some(DEFAULT_HASH), "nacos", ASKER)),
         ));
@@ -224,7 +224,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_right_password_is_confirmed_once_and_others_wait_for_a_place() {
-        let passwords = Passwords::new(Shares { all: 4, reserved: 0 });
+        let passwords = PasswordChecker::new(Shares { all: 4, reserved: 0 });
         assert_eq!(passwords.is_right("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));
         let _taken = passwords.waiting.take(ASKER, 3).unwrap();
         assert_eq!(passwords.is_right("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));

@@ -22,7 +22,7 @@ impl Action {
 
 /// The kinds of data in a namespace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum ResourceKind {
     /// Configurations.
     Config,
     /// Services with their instances.
@@ -31,13 +31,13 @@ pub enum Kind {
     Ai,
 }
 
-impl Kind {
+impl ResourceKind {
     /// Its name in a resource.
     pub(crate) fn word(self) -> &'static str {
         match self {
-            Kind::Config => "config",
-            Kind::Service => "naming",
-            Kind::Ai => "ai",
+            ResourceKind::Config => "config",
+            ResourceKind::Service => "naming",
+            ResourceKind::Ai => "ai",
         }
     }
 }
@@ -58,17 +58,17 @@ pub fn namespace(text: &str) -> &str {
 
 /// A service, or all services of a namespace when the name is empty.
 pub fn of_service(namespace: &str, group: &str, name: &str) -> String {
-    of(namespace, group, Kind::Service, name)
+    of(namespace, group, ResourceKind::Service, name)
 }
 
 /// A configuration, or all configurations of a namespace when the data id is empty.
 pub fn of_config(namespace: &str, group: &str, data_id: &str) -> String {
-    of(namespace, group, Kind::Config, data_id)
+    of(namespace, group, ResourceKind::Config, data_id)
 }
 
 /// An MCP server or an agent, or all of a namespace when the name is empty.
 pub fn of_ai(namespace: &str, name: &str) -> String {
-    of(namespace, "DEFAULT_GROUP", Kind::Ai, name)
+    of(namespace, "DEFAULT_GROUP", ResourceKind::Ai, name)
 }
 
 /// A lock. Locks have no namespace, and Nacos counts them to the default one.
@@ -76,7 +76,7 @@ pub fn of_lock(key: &str) -> String {
     format!(":*:lock/{key}")
 }
 
-pub(crate) fn of(space: &str, group: &str, kind: Kind, name: &str) -> String {
+pub(crate) fn of(space: &str, group: &str, kind: ResourceKind, name: &str) -> String {
     // The first colon ends the namespace, and the first slash the kind.
     let (space, kind) = (namespace(space).replace(':', "%3A"), kind.word());
     match name {
@@ -104,10 +104,12 @@ pub(crate) fn covers(pattern: &str, resource: &str) -> bool {
 }
 
 /// Whether a pattern can cover anything of a kind, in one namespace or in any.
-pub(crate) fn reaches(pattern: &str, kind: Kind, space: Option<&str>) -> bool {
+pub(crate) fn reaches(pattern: &str, kind: ResourceKind, space: Option<&str>) -> bool {
     let of_space = pattern.split(':').next().unwrap_or_default();
     let named = pattern.split_once('/').and_then(|(before, _)| before.rsplit_once(':')).map(|(_, word)| word);
-    let is_of_other = [Kind::Config, Kind::Service, Kind::Ai].iter().any(|it| *it != kind && named == Some(it.word()));
+    let is_of_other = [ResourceKind::Config, ResourceKind::Service, ResourceKind::Ai]
+        .iter()
+        .any(|it| *it != kind && named == Some(it.word()));
     !of_space.contains('/') && !is_of_other && space.is_none_or(|it| is_match(of_space, namespace(it)))
 }
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::expression::Expression;
+use super::permission_regex::PermissionRegex;
 
 #[derive(Clone, PartialEq)]
 pub(crate) struct Permission {
@@ -11,14 +11,14 @@ pub(crate) struct Permission {
     pub(crate) resource: Arc<str>,
     /// `r`, `w` or `rw`.
     pub(crate) action: Arc<str>,
-    pub(crate) expression: Expression,
+    pub(crate) expression: PermissionRegex,
 }
 
 impl Permission {
     /// Nacos 3 calls the default namespace `public`.
     pub(crate) fn new(resource: &str, action: Arc<str>) -> Self {
         let resource = resource.strip_prefix("public").filter(|rest| rest.starts_with(':')).unwrap_or(resource);
-        Permission { resource: resource.into(), action, expression: Expression::default() }
+        Permission { resource: resource.into(), action, expression: PermissionRegex::default() }
     }
 
     /// The one namespace that its pattern can match. `None` if a star comes before the first colon.

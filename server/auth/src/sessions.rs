@@ -21,10 +21,10 @@ use parking_lot::Mutex;
 use tandem_common::clock::now_ms;
 use tandem_common::telemetry::audit;
 
-use super::accounts::Account;
+use super::account::Account;
 use super::passwords::{self, DEFAULT_HASH};
-use super::token::Claims;
-use super::verified::Verified;
+use super::token::TokenClaims;
+use super::verified_token::VerifiedToken;
 use super::{Auth, Denied, User};
 
 /// Maximum number of logouts whose tokens have not expired yet.
@@ -39,7 +39,7 @@ pub trait Logouts: fmt::Debug + Send + Sync {
 }
 
 #[derive(Debug)]
-pub(crate) struct Sessions {
+pub(crate) struct SessionState {
     /// Seals in the place of the default password, which everybody knows.
     secret: [u8; 32],
     started_s: i64,
@@ -50,10 +50,10 @@ pub(crate) struct Sessions {
     logouts: Mutex<HashMap<String, i64>>,
 }
 
-impl Sessions {
+impl SessionState {
     pub(crate) fn new() -> Self {
         let (unsealed_s, shared, logouts) = Default::default();
-        Sessions { secret: rand::random(), started_s: now_ms() / 1000, unsealed_s, shared, logouts }
+        SessionState { secret: rand::random(), started_s: now_ms() / 1000, unsealed_s, shared, logouts }
     }
 
     fn has_ended(&self, login: &str) -> bool {
@@ -78,9 +78,9 @@ impl Auth {
             return (token.text.to_string(), tokens.valid_seconds);
         }
         audit::admitted("login", &user.name);
-        let claims = Claims { sid, open: user.is_open, ..tokens.new_claims(&user.name, now_ms()) };
+        let claims = TokenClaims { sid, open: user.is_open, ..tokens.new_claims(&user.name, now_ms()) };
         let pwd = claims.seal(self.secret_of(&user.account, tokens.is_key_public));
-        (tokens.sign_claims(&Claims { pwd, ..claims }), tokens.valid_seconds)
+        (tokens.sign_claims(&TokenClaims { pwd, ..claims }), tokens.valid_seconds)
     }
 
     fn secret_of<'a>(&'a self, account: &'a Account, is_key_public: bool) -> &'a [u8] {
@@ -107,7 +107,7 @@ impl Auth {
     }
 
     /// The rights that a token has in this account.
-    fn worth(&self, claims: &Verified, account: Arc<Account>) -> Result<Arc<Account>, Denied> {
+    fn worth(&self, claims: &VerifiedToken, account: Arc<Account>) -> Result<Arc<Account>, Denied> {
         let (is_key_public, valid_s) = {
             let tokens = self.tokens.read();
             (tokens.is_key_public, tokens.valid_seconds)
@@ -169,7 +169,9 @@ impl Auth {
 
     /// Ends the login that the user's token belongs to. If replication fails, the logout holds at this node only.
     pub async fn log_out(&self, user: &User) {
-        let Some(Claims { sid: Some(login), exp, .. }) = user.token.as_deref().map(|token| &**token) else { return };
+        let Some(TokenClaims { sid: Some(login), exp, .. }) = user.token.as_deref().map(|token| &**token) else {
+            return;
+        };
         audit::admitted("logout", &user.name);
         let Some(shared) = self.sessions.shared.get() else { return self.log_out_here(login, *exp) };
         if let Err(why) = shared.add(login, *exp).await {

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use tandem_database::{Database, DatabaseError, Row, Statement, sql};
 
 use super::DEFAULT_USER;
-use super::accounts::ADMIN;
+use super::account::ADMIN;
+use super::change_subject::ChangeSubject;
 use super::passwords::DEFAULT_HASH;
 use super::role::{Permission, Role};
-use super::subject::Subject;
 
 pub(crate) type ByName<T> = HashMap<Arc<str>, T>;
 /// The hash of each user.
@@ -21,17 +21,17 @@ pub(crate) type Grants = ByName<Vec<Arc<str>>>;
 
 /// The rows of all users, or of one. Each table is read by itself, so a deleted user loses its access even if the
 /// permissions cannot be read.
-pub(crate) struct Tables {
+pub(crate) struct TableRows {
     pub(crate) hashes: Result<Hashes, DatabaseError>,
     pub(crate) grants: Result<Grants, DatabaseError>,
     pub(crate) roles: Result<ByName<Role>, DatabaseError>,
 }
 
-impl Tables {
+impl TableRows {
     /// Reads the tables. An embedded database without any change is not opened: it has the default user.
     pub(crate) async fn read(database: &Database, user: Option<&str>) -> Self {
         if database.is_untouched() {
-            return Tables {
+            return TableRows {
                 hashes: Ok(HashMap::from([(DEFAULT_USER.into(), DEFAULT_HASH.into())])),
                 grants: Ok(HashMap::from([(DEFAULT_USER.into(), vec![ADMIN.into()])])),
                 roles: Ok(HashMap::new()),
@@ -41,7 +41,7 @@ impl Tables {
         let (hashes, grants, roles) =
             futures::join!(hashes(database, users), grants(database, users), held_roles(database, users));
         let failed = |table: &'static str| move |error| DatabaseError::failed(format!("the table {table}: {error}"));
-        Tables {
+        TableRows {
             hashes: hashes.map_err(failed("users")),
             grants: grants.map_err(failed("roles")),
             roles: roles.map_err(failed("permissions")),
@@ -59,9 +59,9 @@ impl Tables {
     }
 }
 
-/// The rows of some [`Subject`]s.
+/// The rows of some [`ChangeSubject`]s.
 #[derive(Default)]
-pub(crate) struct Parts {
+pub(crate) struct ChangedRows {
     /// The users that were asked for. Those without a hash do not exist.
     pub(crate) users: Vec<Arc<str>>,
     pub(crate) hashes: Hashes,
@@ -72,15 +72,15 @@ pub(crate) struct Parts {
     pub(crate) holders: ByName<HashSet<Arc<str>>>,
 }
 
-impl Parts {
-    pub(crate) async fn read(database: &Database, subjects: &BTreeSet<Subject>) -> Result<Self, DatabaseError> {
-        let mut parts = Parts::default();
+impl ChangedRows {
+    pub(crate) async fn read(database: &Database, subjects: &BTreeSet<ChangeSubject>) -> Result<Self, DatabaseError> {
+        let mut parts = ChangedRows::default();
         let mut roles = BTreeSet::new();
         for subject in subjects {
             match subject {
-                Subject::User(name) => parts.users.push(Arc::clone(name)),
-                Subject::Permissions(role) => _ = roles.insert(Arc::clone(role)),
-                Subject::Holders(role) => _ = parts.holders.insert(Arc::clone(role), HashSet::new()),
+                ChangeSubject::User(name) => parts.users.push(Arc::clone(name)),
+                ChangeSubject::Permissions(role) => _ = roles.insert(Arc::clone(role)),
+                ChangeSubject::Holders(role) => _ = parts.holders.insert(Arc::clone(role), HashSet::new()),
             }
         }
         if !parts.users.is_empty() {
@@ -122,16 +122,19 @@ pub(crate) fn is_held(database: &Database) -> String {
 }
 
 /// The subject in the other spellings that the tables have. A write to MySQL changes the rows of all of them.
-pub(crate) async fn stored_spellings(database: &Database, subject: &Subject) -> Result<Vec<Subject>, DatabaseError> {
+pub(crate) async fn stored_spellings(
+    database: &Database,
+    subject: &ChangeSubject,
+) -> Result<Vec<ChangeSubject>, DatabaseError> {
     const OF_USER: &str = "SELECT username AS name FROM users WHERE username = ?";
     const OF_ROLE: &str = "SELECT min(role) AS name FROM roles WHERE role = ? GROUP BY HEX(role)";
     if !may_ignore_case(database) {
         return Ok(Vec::new());
     }
     let (text, name, same_kind): (_, _, fn(_) -> _) = match subject {
-        Subject::User(name) => (OF_USER, name, Subject::User),
-        Subject::Permissions(role) => (OF_ROLE, role, Subject::Permissions),
-        Subject::Holders(role) => (OF_ROLE, role, Subject::Holders),
+        ChangeSubject::User(name) => (OF_USER, name, ChangeSubject::User),
+        ChangeSubject::Permissions(role) => (OF_ROLE, role, ChangeSubject::Permissions),
+        ChangeSubject::Holders(role) => (OF_ROLE, role, ChangeSubject::Holders),
     };
     let rows = database.query(sql(text).bind(&**name)).await?;
     rows.iter().map(|row| row.text("name").map(same_kind)).collect()

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::manage::ManageError;
+use super::manage::UserChangeError;
 use tandem_database::sql;
 
 use super::*;
@@ -55,7 +55,7 @@ async fn a_user_has_the_rights_of_its_roles_and_none_after_it_was_removed() {
     for is_cached in [true, false] {
         let (_home, auth) = auth(|settings| settings.auth.is_cached = is_cached).await;
         auth.create_user("u", "p", ASKER).await.unwrap();
-        let missing = ManageError::Illegal(crate::manage::Refusal::NoRole("r".to_owned()));
+        let missing = UserChangeError::Illegal(crate::manage::InvalidChange::NoRole("r".to_owned()));
         assert_eq!(auth.add_permission("r", "dev:*:*", "r").await.unwrap_err(), missing);
         auth.add_role("r", "u").await.unwrap();
         auth.add_role("r", "u").await.unwrap();
@@ -79,7 +79,7 @@ async fn roles_are_listed_by_user_whenever_they_were_given() {
         let _ = auth.create_user(user, "p", ASKER).await;
         auth.add_role(role, user).await.unwrap();
     }
-    let listed = auth.roles(manage::Filter::default(), 1, 10).await.unwrap().page_items;
+    let listed = auth.roles(manage::NameFilter::default(), 1, 10).await.unwrap().page_items;
     let listed: Vec<_> = listed.iter().map(|it| (&*it.username, &*it.role)).collect();
     assert_eq!(listed, [("ann", "a"), ("ann", "z"), (DEFAULT_USER, "ROLE_ADMIN"), ("zed", "b")]);
     let found = auth.roles_like("").await.unwrap();

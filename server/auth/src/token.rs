@@ -13,19 +13,19 @@ use tandem_common::by_text::ByText;
 use tandem_settings::auth::SigningKey;
 
 use super::Denied;
-use super::verified::Verified;
+use super::verified_token::VerifiedToken;
 
 /// Memory for checked tokens: enough for 10,000 clients with one each.
 const VERIFIED_BYTES_MAX: usize = 8 << 20;
 
 #[derive(Serialize, Deserialize)]
-struct Header {
+struct TokenHeader {
     alg: String,
 }
 
 /// The content of a token. Official nodes write the first two claims, and ignore the others.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Claims {
+pub(crate) struct TokenClaims {
     /// The user.
     pub(crate) sub: String,
     /// Expiry time, seconds since the epoch.
@@ -36,16 +36,16 @@ pub(crate) struct Claims {
     /// Whether a stranger got the token with the default password, while nobody had to log in.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) open: bool,
-    /// The [`Claims::seal`] by the user's password.
+    /// The [`TokenClaims::seal`] by the user's password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) pwd: Option<String>,
 }
 
-impl Claims {
+impl TokenClaims {
     /// A MAC of the other claims, whose key is a secret of the user. It proves a login without the key of the cluster,
     /// and ends with the password.
     pub(crate) fn seal(&self, secret: &[u8]) -> Option<String> {
-        let Claims { sub, exp, sid, open, .. } = self;
+        let TokenClaims { sub, exp, sid, open, .. } = self;
         let mac =
             Hmac::<Sha256>::new_from_slice(secret).ok()?.chain_update(serde_json::to_vec(&(sub, exp, sid, open)).ok()?);
         Some(URL_SAFE_NO_PAD.encode(mac.finalize().into_bytes().get(..15)?))
@@ -54,19 +54,19 @@ impl Claims {
 
 /// Signs and checks tokens.
 #[derive(Debug)]
-pub struct Tokens {
+pub struct TokenSigner {
     key: SigningKey,
     /// Lifetime of new tokens.
     pub valid_seconds: i64,
     /// Whether anybody can sign with the key.
     pub(crate) is_key_public: bool,
-    verified: ByText<Arc<Verified>>,
+    verified: ByText<Arc<VerifiedToken>>,
 }
 
-impl Tokens {
+impl TokenSigner {
     /// With this key.
     pub fn new(key: SigningKey, valid_seconds: i64) -> Self {
-        Tokens { is_key_public: key.is_public(), key, valid_seconds, verified: ByText::new(VERIFIED_BYTES_MAX) }
+        TokenSigner { is_key_public: key.is_public(), key, valid_seconds, verified: ByText::new(VERIFIED_BYTES_MAX) }
     }
 
     /// A token for a user; `now` in milliseconds since the epoch.
@@ -74,11 +74,15 @@ impl Tokens {
         self.sign_claims(&self.new_claims(user, now))
     }
 
-    pub(crate) fn new_claims(&self, user: &str, now: i64) -> Claims {
-        Claims { sub: user.to_owned(), exp: (now / 1000).saturating_add(self.valid_seconds), ..Claims::default() }
+    pub(crate) fn new_claims(&self, user: &str, now: i64) -> TokenClaims {
+        TokenClaims {
+            sub: user.to_owned(),
+            exp: (now / 1000).saturating_add(self.valid_seconds),
+            ..TokenClaims::default()
+        }
     }
 
-    pub(crate) fn sign_claims(&self, claims: &Claims) -> String {
+    pub(crate) fn sign_claims(&self, claims: &TokenClaims) -> String {
         // Texts and numbers always become JSON.
         let claims = serde_json::to_vec(claims).unwrap_or_default();
         let signed = format!("{}.{}", URL_SAFE_NO_PAD.encode(r#"{"alg":"HS256"}"#), URL_SAFE_NO_PAD.encode(claims));
@@ -94,7 +98,7 @@ impl Tokens {
         self.valid_claims(token, now).map(|claims| claims.sub.clone())
     }
 
-    pub(crate) fn valid_claims(&self, token: &str, now: i64) -> Result<Arc<Verified>, Denied> {
+    pub(crate) fn valid_claims(&self, token: &str, now: i64) -> Result<Arc<VerifiedToken>, Denied> {
         let claims = self.claims(token).ok_or(Denied::TokenInvalid)?;
         match now > claims.exp.saturating_mul(1000) {
             true => Err(Denied::TokenExpired),
@@ -103,18 +107,18 @@ impl Tokens {
     }
 
     /// The claims of a token that has the signature of this key.
-    pub(crate) fn claims(&self, token: &str) -> Option<Arc<Verified>> {
+    pub(crate) fn claims(&self, token: &str) -> Option<Arc<VerifiedToken>> {
         self.verified.get(token).or_else(|| {
-            let verified = Verified::new(token, self.verify(token)?);
+            let verified = VerifiedToken::new(token, self.verify(token)?);
             // The token and its claims.
             Some(self.verified.keep(token, verified.into(), 2 * token.len()))
         })
     }
 
-    fn verify(&self, token: &str) -> Option<Claims> {
+    fn verify(&self, token: &str) -> Option<TokenClaims> {
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
-        let header: Header = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(header).ok()?).ok()?;
+        let header: TokenHeader = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(header).ok()?).ok()?;
         if !self.key.has_signed(&header.alg, signed, &URL_SAFE_NO_PAD.decode(signature).ok()?) {
             return None;
         }
@@ -137,8 +141,8 @@ mod tests {
         "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJuYWNvcyIsImV4cCI6MTc5NzU2MDg1OX0.vNTAVG3j92st5LDijCgvjyJflU4zzRcqPfq58zLgu5w";
     const ENDS: i64 = 1_797_560_859_000;
 
-    fn tokens() -> Tokens {
-        Tokens::new(SigningKey::parse(KEY).unwrap(), 18_000)
+    fn tokens() -> TokenSigner {
+        TokenSigner::new(SigningKey::parse(KEY).unwrap(), 18_000)
     }
 
     #[test]
@@ -158,7 +162,7 @@ mod tests {
         };
         let by_384 = Hmac::<sha2::Sha384>::new_from_slice(&secret).unwrap().chain_update(signed("HS384")).finalize();
         let by_512 = Hmac::<sha2::Sha512>::new_from_slice(&secret).unwrap().chain_update(signed("HS512")).finalize();
-        let tokens = Tokens::new(SigningKey::parse(&URL_SAFE_NO_PAD.encode(secret)).unwrap(), 1);
+        let tokens = TokenSigner::new(SigningKey::parse(&URL_SAFE_NO_PAD.encode(secret)).unwrap(), 1);
         for (alg, signature) in [("HS384", by_384.into_bytes().to_vec()), ("HS512", by_512.into_bytes().to_vec())] {
             assert_eq!(
                 tokens.user(&format!("{}.{}", signed(alg), URL_SAFE_NO_PAD.encode(signature)), 0),
@@ -172,7 +176,7 @@ mod tests {
         let encode = |text: &str| URL_SAFE_NO_PAD.encode(text);
         let claims = encode(r#"{"sub":"nacos","exp":9999999999}"#);
         let signature = OFFICIAL.rsplit_once('.').unwrap().1;
-        let own = Tokens::new(SigningKey::random(), 18_000).sign("nacos", ENDS);
+        let own = TokenSigner::new(SigningKey::random(), 18_000).sign("nacos", ENDS);
         for forged in [
             format!("{}.{claims}.", encode(r#"{"alg":"none"}"#)),
             format!("{}.{claims}.{signature}", encode(r#"{"alg":"none"}"#)),

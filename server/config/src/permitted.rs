@@ -8,7 +8,7 @@ mod requester;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use tandem_auth::resource::{Action, Kind};
+use tandem_auth::resource::{Action, ResourceKind};
 use tandem_auth::{Denied, User};
 use tandem_common::clock::now_ms;
 use tandem_database::DatabaseError;
@@ -92,7 +92,7 @@ impl Permitted<'_> {
 
     /// Checks that the user has this permission for some configurations of a namespace.
     pub fn check_some(self, tenant: &str, action: Action) -> Result<()> {
-        Ok(self.user.map_or(Ok(()), |user| user.check_some(Kind::Config, Some(tenant), action))?)
+        Ok(self.user.map_or(Ok(()), |user| user.check_some(ResourceKind::Config, Some(tenant), action))?)
     }
 
     /// Whether a list may show a configuration.
@@ -102,7 +102,7 @@ impl Permitted<'_> {
 
     /// Whether a list may show all configurations of a namespace, except those that only administrators reach.
     pub fn may_read_all(self, tenant: &str) -> bool {
-        self.user.is_none_or(|user| user.may_all(Kind::Config, tenant, Action::Read))
+        self.user.is_none_or(|user| user.may_all(ResourceKind::Config, tenant, Action::Read))
     }
 
     /// As [`Configs::read`].

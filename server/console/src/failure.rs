@@ -4,7 +4,7 @@
 use minijinja::{Value, context};
 use tandem_ai::error::{AiError, Code};
 use tandem_auth::Denied;
-use tandem_auth::manage::{ManageError, Refusal};
+use tandem_auth::manage::{InvalidChange, UserChangeError};
 use tandem_config::error::ConfigError;
 use tandem_config::permitted::AccessError;
 use tandem_database::DatabaseError;
@@ -209,48 +209,50 @@ impl From<ServiceError> for Failure {
     }
 }
 
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
+impl From<InvalidChange> for Failure {
+    fn from(refusal: InvalidChange) -> Self {
         match refusal {
-            Refusal::UserExists(name) => Failure::invalid("This user already exists.", "该用户已存在。").about(&name),
-            Refusal::NoUser(name) | Refusal::NoUserForRole(name) => {
+            InvalidChange::UserExists(name) => {
+                Failure::invalid("This user already exists.", "该用户已存在。").about(&name)
+            }
+            InvalidChange::NoUser(name) | InvalidChange::NoUserForRole(name) => {
                 Failure::invalid("There is no such user.", "该用户不存在。").about(&name)
             }
-            Refusal::NoRole(role) => Failure::invalid(
+            InvalidChange::NoRole(role) => Failure::invalid(
                 "No user has this role. Assign the role to a user first.",
                 "没有用户拥有该角色，请先为用户绑定。",
             )
             .about(&role),
-            Refusal::AdminStays(name) => {
+            InvalidChange::AdminStays(name) => {
                 Failure::invalid("An administrator cannot be deleted.", "不能删除管理员。").about(&name)
             }
-            Refusal::ReservedRole => {
+            InvalidChange::ReservedRole => {
                 Failure::invalid("The role ROLE_ADMIN cannot be assigned.", "不能授予角色 ROLE_ADMIN。")
             }
-            Refusal::LastAdmin => Failure::invalid("One administrator must stay.", "必须保留至少一名管理员。"),
-            Refusal::InDirectory(name) => {
+            InvalidChange::LastAdmin => Failure::invalid("One administrator must stay.", "必须保留至少一名管理员。"),
+            InvalidChange::InDirectory(name) => {
                 Failure::invalid("This password is managed in the LDAP directory.", "该密码由 LDAP 目录管理。")
                     .about(&name)
             }
-            Refusal::EmptyPassword => Failure::invalid("The password is empty.", "密码不能为空。"),
-            Refusal::KnownPassword(_) => Failure::invalid(
+            InvalidChange::EmptyPassword => Failure::invalid("The password is empty.", "密码不能为空。"),
+            InvalidChange::KnownPassword(_) => Failure::invalid(
                 "This password is publicly known. Choose another password.",
                 "这是众所周知的默认密码，请换一个。",
             ),
-            Refusal::Stranger(_) => Failure::invalid(
+            InvalidChange::Stranger(_) => Failure::invalid(
                 "Set the first password from the host of a member, or with tandem.auth.password.",
                 "请在集群成员所在主机上设置初始密码，或使用 tandem.auth.password。",
             ),
-            Refusal::Unfit(cause) => Failure::unfit(cause),
+            InvalidChange::Unfit(cause) => Failure::unfit(cause),
         }
     }
 }
 
-impl From<ManageError> for Failure {
-    fn from(error: ManageError) -> Self {
+impl From<UserChangeError> for Failure {
+    fn from(error: UserChangeError) -> Self {
         match error {
-            ManageError::Illegal(refusal) => refusal.into(),
-            ManageError::Failed(cause) => Failure::unavailable(cause),
+            UserChangeError::Illegal(refusal) => refusal.into(),
+            UserChangeError::Failed(cause) => Failure::unavailable(cause),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use minijinja::{Value, context};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tandem_auth::User;
-use tandem_auth::resource::{self, Action, Kind};
+use tandem_auth::resource::{self, Action, ResourceKind};
 use tandem_common::budget::Asker;
 use tandem_common::clock::now_ms;
 use tandem_config::permitted::{Permitted, Requester};
@@ -147,16 +147,16 @@ impl<'a> Visit<'a> {
     }
 
     /// Whether the user has this permission for some things of a kind in a namespace.
-    pub(crate) fn may_some(&self, kind: Kind, namespace: &str, action: Action) -> bool {
+    pub(crate) fn may_some(&self, kind: ResourceKind, namespace: &str, action: Action) -> bool {
         !self.request.needs_login || self.user.as_ref().is_some_and(|it| it.may_some(kind, Some(namespace), action))
     }
 
-    pub(crate) fn need_some(&self, kind: Kind, namespace: &str, action: Action) -> Result<(), Failure> {
+    pub(crate) fn need_some(&self, kind: ResourceKind, namespace: &str, action: Action) -> Result<(), Failure> {
         let all_of_kind = match kind {
             _ if self.may_some(kind, namespace, action) => return Ok(()),
-            Kind::Config => resource::of_config(namespace, "", ""),
-            Kind::Service => resource::of_service(namespace, "", ""),
-            Kind::Ai => resource::of_ai(namespace, ""),
+            ResourceKind::Config => resource::of_config(namespace, "", ""),
+            ResourceKind::Service => resource::of_service(namespace, "", ""),
+            ResourceKind::Ai => resource::of_ai(namespace, ""),
         };
         self.need(&all_of_kind, action)
     }

@@ -1,7 +1,7 @@
 //! The exceptions of `/v1`.
 
 use tandem_auth::Denied;
-use tandem_auth::manage::ManageError;
+use tandem_auth::manage::UserChangeError;
 use tandem_config::error::ConfigError;
 use tandem_config::permitted::AccessError;
 use tandem_database::DatabaseError;
@@ -100,11 +100,11 @@ impl From<Denied> for ApiError {
     }
 }
 
-impl From<ManageError> for ApiError {
-    fn from(error: ManageError) -> Self {
+impl From<UserChangeError> for ApiError {
+    fn from(error: UserChangeError) -> Self {
         match error {
-            ManageError::Illegal(refusal) => ApiError::illegal(refusal.to_string()),
-            ManageError::Failed(message) => ApiError::internal(message),
+            UserChangeError::Illegal(refusal) => ApiError::illegal(refusal.to_string()),
+            UserChangeError::Failed(message) => ApiError::internal(message),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use tandem_ai::error::AiError;
 use tandem_auth::Denied;
-use tandem_auth::manage::ManageError;
+use tandem_auth::manage::UserChangeError;
 use tandem_common::compat::Behaviour;
 use tandem_config::error::ConfigError;
 use tandem_config::permitted::AccessError;
@@ -163,7 +163,7 @@ macro_rules! exceptions {
     )*};
 }
 
-exceptions!(DatabaseError, Denied, ManageError, Unavailable, serde_json::Error);
+exceptions!(DatabaseError, Denied, UserChangeError, Unavailable, serde_json::Error);
 
 impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Self {

@@ -11,7 +11,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::Method;
-use tandem_auth::resource::{self, Action, Kind};
+use tandem_auth::resource::{self, Action, ResourceKind};
 use tandem_auth::{Credentials, Denied, User};
 use tandem_common::budget::Asker;
 use tandem_common::telemetry::audit;
@@ -140,7 +140,7 @@ async fn check(node: &Node, route: &Route, request: &mut Request) -> Result<(), 
     match (name, resource) {
         (Some(name), _) => user.check(&name, action)?,
         (None, Resource::Config | Resource::NamedConfig(_) | Resource::Configs) => {
-            user.check_some(Kind::Config, None, action)?;
+            user.check_some(ResourceKind::Config, None, action)?;
         }
         (None, _) if !user.exists() => return Err(tandem_auth::not_allowed(route.path, action)),
         (None, _) => {}

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use tandem_auth::resource::{self, Action, Kind};
+use tandem_auth::resource::{self, Action, ResourceKind};
 use tandem_auth::{Denied, User};
 use tandem_common::name_index::Search;
 use tandem_naming::model::validate::{group_of, name_of};
@@ -58,13 +58,13 @@ impl NamingService {
 
     /// Whether [`NamingService::listed`] need not look at every service.
     pub fn has_at_hand(&self, user: Option<&User>, selection: &Selection) -> bool {
-        user.is_none_or(|user| user.may_all(Kind::Service, &selection.namespace, Action::Read))
+        user.is_none_or(|user| user.may_all(ResourceKind::Service, &selection.namespace, Action::Read))
             && self.parts.registry.keeps(selection)
     }
 }
 
 /// The user, unless it may read all services of the namespace.
 fn limited<'a>(user: Option<&'a User>, namespace: &str) -> Result<Option<&'a User>, Denied> {
-    let user = user.filter(|user| !user.may_all(Kind::Service, namespace, Action::Read));
-    user.map(|user| user.check_some(Kind::Service, Some(namespace), Action::Read).map(|()| user)).transpose()
+    let user = user.filter(|user| !user.may_all(ResourceKind::Service, namespace, Action::Read));
+    user.map(|user| user.check_some(ResourceKind::Service, Some(namespace), Action::Read).map(|()| user)).transpose()
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tandem_auth::manage::ManageError;
+use tandem_auth::manage::UserChangeError;
 use tandem_common::clock;
 use tandem_common::telemetry::audit;
 use tracing::{debug, error, warn};
@@ -84,7 +84,7 @@ impl Node {
         match serde_json::from_slice(&json) {
             Ok(PasswordReset { user, hash }) => match auth.reset_password(&user, &hash).await {
                 Ok(()) => warn!(user, "the password was reset by `tandem-server reset-password`"),
-                Err(ManageError::Illegal(why)) => error!("the password could not be reset: {why}"),
+                Err(UserChangeError::Illegal(why)) => error!("the password could not be reset: {why}"),
                 Err(error) => return debug!(%error, "the password has not been reset yet"),
             },
             Err(error) => error!(%error, "{} is damaged: repeat `tandem-server reset-password`", path.display()),

@@ -3,7 +3,7 @@
 use std::thread;
 
 use serde_json::json;
-use tandem_auth::token::Tokens;
+use tandem_auth::token::TokenSigner;
 use tandem_common::clock::now_ms;
 use tandem_settings::auth::SigningKey;
 use tandem_test_support::mariadb::MariaDb;
@@ -20,7 +20,7 @@ const PAGE: [(&str, &str); 3] = [("search", "accurate"), ("pageNo", "1"), ("page
 
 /// With a token as an official node signs it.
 fn signed<'a>(node: &'a Node, key: &str, user: &str, age_ms: i64) -> Api<'a> {
-    Api { node, token: Tokens::new(SigningKey::parse(key).unwrap(), 18_000).sign(user, now_ms() - age_ms) }
+    Api { node, token: TokenSigner::new(SigningKey::parse(key).unwrap(), 18_000).sign(user, now_ms() - age_ms) }
 }
 
 fn login(node: &Node, name: &str, password: &str) -> u16 {

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 use serde_json::Value;
 use tandem_auth::resource::{Action, PASSWORD};
-use tandem_auth::token::Tokens;
+use tandem_auth::token::TokenSigner;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::Compat;
 use tandem_http_api::route::{Guard, Resource};
@@ -147,8 +147,8 @@ pub(crate) async fn replay(storage: StorageSettings) {
             settings.identity = (suite == "auth-on").then(|| ("h6key".to_owned(), "h6value".to_owned()));
         })
         .await;
-        let signed = |user, seconds| Tokens::new(SigningKey::parse(KEY).unwrap(), seconds).sign(user, now_ms());
-        let published = Tokens::new(SigningKey::parse(PUBLISHED_KEY).unwrap(), 60);
+        let signed = |user, seconds| TokenSigner::new(SigningKey::parse(KEY).unwrap(), seconds).sign(user, now_ms());
+        let published = TokenSigner::new(SigningKey::parse(PUBLISHED_KEY).unwrap(), 60);
         let mut tokens = HashMap::from([
             ("expired", signed("nacos", -60)),
             ("forgednouser", signed("nobody", 60)),
@@ -316,9 +316,9 @@ async fn credentials_count_wherever_official_clients_put_them() {
     let login = server.ask("POST /nacos/v1/auth/users/login?username=nacos&password=nacos").await;
     let token = login.header("Authorization").unwrap().strip_prefix("Bearer ").unwrap().to_owned();
     let key = || SigningKey::parse(KEY).unwrap();
-    let expired = Tokens::new(key(), -60).sign("nacos", now_ms());
-    let unknown = Tokens::new(key(), 60).sign("nobody", now_ms());
-    let foreign = Tokens::new(SigningKey::random(), 60).sign("nacos", now_ms());
+    let expired = TokenSigner::new(key(), -60).sign("nacos", now_ms());
+    let unknown = TokenSigner::new(key(), 60).sign("nobody", now_ms());
+    let foreign = TokenSigner::new(SigningKey::random(), 60).sign("nacos", now_ms());
     for (query, header, expected) in [
         ("", format!("Authorization: Bearer {token}"), None),
         (&*format!("&accessToken={token}"), String::new(), None),

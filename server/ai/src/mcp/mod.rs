@@ -9,7 +9,7 @@ mod model;
 mod services;
 mod write;
 
-use tandem_auth::resource::{Action, Kind};
+use tandem_auth::resource::{Action, ResourceKind};
 use tandem_common::compat::Parameter;
 use tandem_config::key::ConfigKey;
 use tandem_database::page::Page;
@@ -86,7 +86,7 @@ impl Registries<'_> {
             let Some(key) = self.named::<Summary>(name).await? else { return Ok(None) };
             id_in(&key)
         } else {
-            self.user.map_or(Ok(()), |user| user.check_some(Kind::Ai, Some(self.tenant), action))?;
+            self.user.map_or(Ok(()), |user| user.check_some(ResourceKind::Ai, Some(self.tenant), action))?;
             id.to_owned()
         };
         let summary: Option<Summary> = match action {

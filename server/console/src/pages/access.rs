@@ -1,8 +1,8 @@
 //! Users, roles and permissions. Only administrators see and change them.
 
 use minijinja::{Value, context};
-use tandem_auth::accounts::ADMIN;
-use tandem_auth::manage::{Filter, Refusal};
+use tandem_auth::account::ADMIN;
+use tandem_auth::manage::{InvalidChange, NameFilter};
 use tandem_auth::resource;
 use tandem_database::page::Page;
 
@@ -38,8 +38,8 @@ impl Wanted {
         })
     }
 
-    fn by_user(&self) -> Filter<'_> {
-        Filter { user: &self.name, role: "", is_blur: self.is_blur }
+    fn by_user(&self) -> NameFilter<'_> {
+        NameFilter { user: &self.name, role: "", is_blur: self.is_blur }
     }
 }
 
@@ -66,14 +66,15 @@ pub(super) async fn roles(visit: &Visit<'_>) -> Outcome {
 
 pub(super) async fn permissions(visit: &Visit<'_>) -> Outcome {
     let Wanted { name, is_blur, page } = Wanted::of(visit)?;
-    let found = visit.host.auth()?.permissions(Filter { user: "", role: &name, is_blur }, page, ROWS as i32).await?;
+    let found =
+        visit.host.auth()?.permissions(NameFilter { user: "", role: &name, is_blur }, page, ROWS as i32).await?;
     let rows = found.map(|it| context! { role => it.role, resource => it.resource, action => it.action });
     Ok(Reply::Page("permissions", context! { list => list(visit, rows) }))
 }
 
 /// Notes the permissions that end with the last user of a role.
 async fn note_orphans(visit: &Visit<'_>, role: &str, subject: &mut Subject) -> Result<(), Failure> {
-    let (auth, of_role) = (visit.host.auth()?, Filter { role, ..Filter::default() });
+    let (auth, of_role) = (visit.host.auth()?, NameFilter { role, ..NameFilter::default() });
     let (holders, count) =
         (auth.roles(of_role, 1, 1).await?.total_count, auth.permissions(of_role, 1, 1).await?.total_count);
     if holders == 1 && count > 0 {
@@ -90,9 +91,9 @@ async fn question(visit: &Visit<'_>, action: &str) -> Result<Option<Reply>, Fail
     Ok(match action {
         "delete-user" => {
             if visit.host.auth()?.password_version(name).await?.is_empty() {
-                return Err(Refusal::NoUser(name.to_owned()).into());
+                return Err(InvalidChange::NoUser(name.to_owned()).into());
             }
-            let (mut subject, of_user) = (Subject::named(name), Filter { user: name, ..Filter::default() });
+            let (mut subject, of_user) = (Subject::named(name), NameFilter { user: name, ..NameFilter::default() });
             for held in visit.host.auth()?.roles(of_user, 1, ROWS as i32).await?.page_items {
                 subject.state += &format!("{}\n", held.role);
                 note_orphans(visit, &held.role, &mut subject).await?;

@@ -4,7 +4,7 @@ use minijinja::value::Serde;
 use minijinja::{Value, context};
 use serde::Serialize;
 use tandem_ai::{Listing, Registries, json};
-use tandem_auth::resource::{self, Action, Kind};
+use tandem_auth::resource::{self, Action, ResourceKind};
 use tandem_database::page::Page;
 
 use super::question::{Subject, ask_first};
@@ -33,7 +33,7 @@ pub(super) fn listing<'a>(visit: &Visit<'a>) -> Result<Listing<'a>, Failure> {
 }
 
 pub(super) fn list(visit: &Visit<'_>, template: &'static str, page: Page<Value>) -> Outcome {
-    let may_create = visit.may_some(Kind::Ai, visit.namespace(), Action::Write);
+    let may_create = visit.may_some(ResourceKind::Ai, visit.namespace(), Action::Write);
     Ok(Reply::Page(template, context! { list => visit.list(page.page_items, page.total_count as usize), may_create }))
 }
 

@@ -7,7 +7,7 @@ use minijinja::value::Serde;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tandem_ai::json::{self, Object};
-use tandem_auth::resource::{self, Action, Kind};
+use tandem_auth::resource::{self, Action, ResourceKind};
 
 use super::{Outcome, Reply};
 use crate::basis;
@@ -137,7 +137,7 @@ impl Fields {
     pub(super) fn page(mut self, visit: &Visit<'_>, template: &'static str) -> Outcome {
         let (purpose, name) = (Purpose::of(visit), self.get("name"));
         match purpose {
-            Purpose::Entry => visit.need_some(Kind::Ai, visit.need_namespace()?, Action::Write)?,
+            Purpose::Entry => visit.need_some(ResourceKind::Ai, visit.need_namespace()?, Action::Write)?,
             _ => visit.need(&resource::of_ai(visit.namespace(), name), Action::Write)?,
         }
         let present = basis::fingerprint(&self.state());

@@ -3,7 +3,7 @@
 
 use memchr::memmem::Finder;
 use minijinja::{Value, context};
-use tandem_auth::resource::{self, Action, Kind};
+use tandem_auth::resource::{self, Action, ResourceKind};
 use tandem_common::tasks;
 use tandem_config::cache::Cache;
 use tandem_config::key::ConfigKey;
@@ -82,7 +82,7 @@ pub(super) async fn list(visit: &Visit<'_>) -> Outcome {
         }
     };
     let rows = visit.on_page(&found).map(row).collect();
-    let may_write = visit.may_some(Kind::Config, namespace, Action::Write);
+    let may_write = visit.may_some(ResourceKind::Config, namespace, Action::Write);
     let page = context! { list => visit.list(rows, found.len()), selection => selection_in(visit, &found)?, may_write };
     Ok(Reply::Page("configs", page))
 }
@@ -143,7 +143,7 @@ pub(super) fn ask_before_deletion(visit: &Visit<'_>, keys: &[ConfigKey]) -> Resu
 }
 
 pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
-    visit.need_some(Kind::Config, visit.namespace(), Action::Write)?;
+    visit.need_some(ResourceKind::Config, visit.namespace(), Action::Write)?;
     let (keys, configs) = (selection::picked(visit, Action::Write)?, visit.configs()?);
     if keys.is_empty() {
         return Err(Failure::invalid("Select the configurations to delete.", "请先选择要删除的配置。"));

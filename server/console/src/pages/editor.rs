@@ -102,7 +102,7 @@ fn page(visit: &Visit<'_>, draft: &Draft<'_>, review: Value) -> Reply {
 pub(super) async fn show(visit: &Visit<'_>) -> Outcome {
     let is_post = visit.request.is_post;
     if !is_post && visit.given("dataId").is_none() {
-        visit.need_some(resource::Kind::Config, visit.need_namespace()?, Action::Write)?;
+        visit.need_some(resource::ResourceKind::Config, visit.need_namespace()?, Action::Write)?;
         return Ok(Reply::Page("edit", context! { input => fields(&Input::default()), is_new => true }));
     }
     let draft = Draft::read(visit).await?;

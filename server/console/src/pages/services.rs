@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use minijinja::{Value, context};
-use tandem_auth::resource::{self, Action, Kind};
+use tandem_auth::resource::{self, Action, ResourceKind};
 use tandem_common::tasks;
 use tandem_naming::model::validate::{group_of, name_of};
 use tandem_naming::model::{Metadata, ServiceId};
@@ -98,7 +98,7 @@ pub(super) fn list(visit: &Visit<'_>) -> Outcome {
         context! { service => heading(visit, id), instances => registered, healthy, offline }
     };
     let list = visit.list(visit.on_page(&found).map(row).collect(), found.len());
-    let may_create = visit.may_some(Kind::Service, namespace, Action::Write);
+    let may_create = visit.may_some(ResourceKind::Service, namespace, Action::Write);
     Ok(Reply::Page("services", context! { list, may_create }))
 }
 

@@ -1,7 +1,7 @@
 //! Creates and deletes a service, and edits its settings and the health checks of its clusters.
 
 use minijinja::{Value, context};
-use tandem_auth::resource::{Action, Kind};
+use tandem_auth::resource::{Action, ResourceKind};
 use tandem_naming::health_check::unusable_header;
 use tandem_naming::model::{Cluster, HealthChecker, Metadata, Selector, ServiceState, validate};
 use tandem_naming::write::services::Settings;
@@ -23,7 +23,7 @@ const CHECK_CHARS_MAX: usize = 2_000;
 /// The page of a service, or without one the form for a new service.
 pub(super) fn show(visit: &Visit<'_>) -> Outcome {
     if visit.given("service").is_none() {
-        visit.need_some(Kind::Service, visit.need_namespace()?, Action::Write)?;
+        visit.need_some(ResourceKind::Service, visit.need_namespace()?, Action::Write)?;
         let has_kinds = visit.host.naming_service().has_later_rules();
         return Ok(Reply::Page("settings", context! { has_kinds, metadata => metadata_text(visit, "create", None) }));
     }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use minijinja::value::Serde;
 use minijinja::{Value, context};
-use tandem_auth::resource::{self, Action, Kind};
+use tandem_auth::resource::{self, Action, ResourceKind};
 use tandem_config::key::ConfigKey;
 use tandem_config::store::search::{Exported, Search};
 use tandem_config::store::write::Formal;
@@ -21,7 +21,7 @@ use crate::visit::{ROWS, Visit};
 fn page(visit: &Visit<'_>, result: Value) -> Result<Value, Failure> {
     let (namespace, is_import) = (visit.need_namespace()?, visit.request.path == IMPORT);
     if is_import {
-        visit.need_some(Kind::Config, namespace, Action::Write)?;
+        visit.need_some(ResourceKind::Config, namespace, Action::Write)?;
     }
     let pick = |key: &ConfigKey| context! { token => token(key), title => title(key) };
     Ok(context! { is_import, picks => picked(visit, Action::Read)?.iter().map(pick).collect::<Value>(), result })
@@ -46,7 +46,7 @@ fn report(visit: &Visit<'_>, mut data: serde_json::Value, unlisted: usize) -> Ou
 async fn ids(visit: &Visit<'_>) -> Result<Vec<i64>, Failure> {
     let (keys, mut ids) = (picked(visit, Action::Read)?, Vec::new());
     if keys.is_empty() {
-        visit.need_some(Kind::Config, visit.namespace(), Action::Read)?;
+        visit.need_some(ResourceKind::Config, visit.namespace(), Action::Read)?;
         let search = Search { tenant: visit.namespace(), ..Search::default() };
         if visit.configs()?.summaries(search, 1, 1).await?.total_count == 0 {
             return Err(Failure::absent(
@@ -71,7 +71,7 @@ pub(super) async fn export(visit: &Visit<'_>) -> Outcome {
 }
 
 pub(super) async fn import(visit: &Visit<'_>) -> Outcome {
-    visit.need_some(Kind::Config, visit.namespace(), Action::Write)?;
+    visit.need_some(ResourceKind::Config, visit.namespace(), Action::Write)?;
     let check = |key: &ConfigKey, formal: &Formal| {
         rules::check(visit, key, formal).map_err(|failure| failure.sentence(visit.is_chinese).to_owned())
     };
@@ -117,7 +117,7 @@ impl Target<'_> {
 
 pub(super) async fn clone(visit: &Visit<'_>) -> Outcome {
     let (namespace, configs) = (resource::namespace(visit.text("to")), visit.configs()?);
-    visit.need_some(Kind::Config, namespace, Action::Write)?;
+    visit.need_some(ResourceKind::Config, namespace, Action::Write)?;
     let (ids, group) = (ids(visit).await?, visit.field("to_group", ["The group", "分组"], 0, 128)?);
     let policy = match Policy::named(visit.text("policy")).ok_or_else(Failure::unknown_action)? {
         Policy::Overwrite => Policy::Replace,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tandem_auth::manage::Filter;
+use tandem_auth::manage::NameFilter;
 use tandem_java as java;
 
 use super::users::{Confirmation, check_search_parameter};
@@ -14,7 +14,7 @@ use crate::services::{AccountCall, NamingCall};
 
 pub(crate) async fn list(call: AccountCall<'_>) -> Outcome<impl Render> {
     let (page, size) = call.page()?;
-    let of_one_user = Filter { user: call.params().spring_optional("username", ""), ..Filter::default() };
+    let of_one_user = NameFilter { user: call.params().spring_optional("username", ""), ..NameFilter::default() };
     Ok(Data(call.services.auth()?.roles(call.filter().unwrap_or(of_one_user), page, size).await?))
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn check_permission_parameters(call: NamingCall<'_>) -> Result<(), Ap
 
 pub(crate) async fn permissions(call: AccountCall<'_>) -> Outcome<impl Render> {
     let (page, size) = call.page()?;
-    let of_one_role = Filter { role: call.params().spring_optional("role", ""), ..Filter::default() };
+    let of_one_role = NameFilter { role: call.params().spring_optional("role", ""), ..NameFilter::default() };
     Ok(Data(call.services.auth()?.permissions(call.filter().unwrap_or(of_one_role), page, size).await?))
 }
 

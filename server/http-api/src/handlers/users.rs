@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use tandem_auth::manage::Filter;
+use tandem_auth::manage::NameFilter;
 use tandem_auth::passwords::{self, TOO_MANY_GUESSES};
 use tandem_auth::resource::Action;
 use tandem_auth::{DEFAULT_USER, Denied};
@@ -41,16 +41,16 @@ impl<'a> AccountCall<'a> {
 
     /// The filter of a list. In `/v1` it counts only together with `search`, because the console of 1.4 adds the name of its user to
     /// every request.
-    pub(super) fn filter(self) -> Option<Filter<'a>> {
+    pub(super) fn filter(self) -> Option<NameFilter<'a>> {
         if !self.api.is_v1() {
-            return Some(Filter {
+            return Some(NameFilter {
                 user: self.text("username"),
                 role: self.text("role"),
                 is_blur: self.text("search") == "blur",
             });
         }
         let [user, role] = ["username", "role"].map(|name| self.params().get(name).unwrap_or_default());
-        self.params().get("search").map(|search| Filter { user, role, is_blur: search == "blur" })
+        self.params().get("search").map(|search| NameFilter { user, role, is_blur: search == "blur" })
     }
 
     fn asker(self) -> Asker {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use tandem_auth::token::Tokens;
+use tandem_auth::token::TokenSigner;
 use tandem_common::clock::now_ms;
 use tandem_common::compat::{Behaviour, Version};
 use tandem_settings::Settings;
@@ -28,8 +28,8 @@ const NOBODY: &str = "tandem-survey-no-user";
 /// Lifetime of that token. It outlasts any difference between clocks.
 const TOKEN_LIFE: Duration = Duration::from_secs(86_400);
 
-fn tokens(key: &SigningKey) -> Tokens {
-    Tokens::new(key.clone(), TOKEN_LIFE.as_secs().cast_signed())
+fn tokens(key: &SigningKey) -> TokenSigner {
+    TokenSigner::new(key.clone(), TOKEN_LIFE.as_secs().cast_signed())
 }
 
 /// A token that shows whether a member has this key, and grants no access.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use indexmap::{IndexMap, IndexSet};
 use serde::Serialize;
 use serde_json::{Value, json};
-use tandem_auth::resource::{Action, Kind};
+use tandem_auth::resource::{Action, ResourceKind};
 use tandem_common::compat::Behaviour;
 use tandem_http_server::response::Response;
 use tandem_java as java;
@@ -39,7 +39,8 @@ pub(crate) async fn search(call: NamingCall<'_>) -> Outcome<FoundServices> {
     let mut namespaces = vec![namespace.into()];
     if java::is_blank(namespace) {
         namespaces = call.naming().read().namespaces();
-        namespaces.retain(|name| user.is_none_or(|user| user.may_some(Kind::Service, Some(name), Action::Read)));
+        namespaces
+            .retain(|name| user.is_none_or(|user| user.may_some(ResourceKind::Service, Some(name), Action::Read)));
     }
     java::hash_order(&mut namespaces, false, |name| name.to_string());
 

@@ -11,10 +11,10 @@ use tandem_database::{DatabaseError, sql};
 use tandem_settings::ldap::LdapSettings;
 use tracing::{info, warn};
 
-use super::accounts::Account;
-use super::ldap::{Logins, PREFIX};
+use super::account::Account;
+use super::change_subject::ChangeSubject;
+use super::ldap::{LdapLogins, PREFIX};
 use super::passwords::THIS_NODE;
-use super::subject::Subject;
 use super::{Auth, Denied, directory};
 
 /// The beginning of the password hash of a suspended user. No password matches such a hash.
@@ -31,7 +31,7 @@ impl Auth {
     /// Compares the local users with the directory, until it is dropped. Without a directory it returns at once.
     pub fn keep_rechecking(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            let Some(Logins { settings, .. }) = &self.ldap else { return };
+            let Some(LdapLogins { settings, .. }) = &self.ldap else { return };
             loop {
                 if let Err(why) = self.recheck(settings).await
                     && self.warning.is_due()
@@ -101,7 +101,7 @@ impl Auth {
     async fn replace_hash(&self, name: &str, account: &Account, hash: &str) -> Result<bool, DatabaseError> {
         let update = sql("UPDATE users SET password = ? WHERE username = ? AND password = ?");
         let update = update.bind(hash).bind(name).bind(&*account.password);
-        let matched = self.accounts.write(vec![Subject::User(name.into())], vec![update]).await?;
+        let matched = self.accounts.write(vec![ChangeSubject::User(name.into())], vec![update]).await?;
         Ok(matched.first().is_some_and(|rows| *rows > 0))
     }
 }

@@ -24,12 +24,12 @@ const PAIRS_MAX: usize = 100_000;
 
 /// The hash of a user's name and an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Pair(u64);
+pub(crate) struct ThrottleKey(u64);
 
 #[derive(Debug, Default)]
-pub(crate) struct Guesses {
+pub(crate) struct LoginThrottle {
     hasher: RandomState,
-    pairs: Mutex<HashMap<Pair, Attempts>>,
+    pairs: Mutex<HashMap<ThrottleKey, Attempts>>,
 }
 
 #[derive(Debug)]
@@ -40,22 +40,22 @@ struct Attempts {
     has_logged_in: bool,
 }
 
-impl Guesses {
+impl LoginThrottle {
     /// A host of IPv6 can choose among all addresses of its network.
-    pub(crate) fn pair(&self, user: &str, address: IpAddr) -> Pair {
-        Pair(match address.to_canonical() {
+    pub(crate) fn pair(&self, user: &str, address: IpAddr) -> ThrottleKey {
+        ThrottleKey(match address.to_canonical() {
             IpAddr::V4(address) => self.hasher.hash_one((user, address)),
             IpAddr::V6(address) => self.hasher.hash_one((user, address.to_bits() >> 64)),
         })
     }
 
     /// Whether a password that is known to be right passes without a turn.
-    pub(crate) fn is_trusted(&self, pair: Pair) -> bool {
+    pub(crate) fn is_trusted(&self, pair: ThrottleKey) -> bool {
         self.with(pair, |attempts| attempts.count < FREE || attempts.has_logged_in)
     }
 
     /// Counts an attempt before it is checked, so that simultaneous ones gain nothing. Returns the time of its turn.
-    pub(crate) fn turn(&self, pair: Pair) -> Option<Instant> {
+    pub(crate) fn turn(&self, pair: ThrottleKey) -> Option<Instant> {
         self.with(pair, |attempts| {
             let pause = attempts.count.checked_sub(FREE).map_or(0, |beyond| 1 << beyond.min(2));
             let now = Instant::now();
@@ -68,13 +68,13 @@ impl Guesses {
     }
 
     /// Notes a right password, and takes back the turn that it has had.
-    pub(crate) fn accepted(&self, pair: Pair, has_had_turn: bool) {
+    pub(crate) fn accepted(&self, pair: ThrottleKey, has_had_turn: bool) {
         self.with(pair, |attempts| {
             (attempts.count, attempts.has_logged_in) = (attempts.count.saturating_sub(has_had_turn.into()), true);
         });
     }
 
-    fn with<T>(&self, pair: Pair, work: impl FnOnce(&mut Attempts) -> T) -> T {
+    fn with<T>(&self, pair: ThrottleKey, work: impl FnOnce(&mut Attempts) -> T) -> T {
         let mut pairs = self.pairs.lock();
         if pairs.len() >= PAIRS_MAX {
             // A flood of names must neither free a slowed pair nor displace an application.
@@ -98,7 +98,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn simultaneous_guesses_get_turns_far_apart_and_delay_no_other_address() {
-        let (guesses, begun) = (Guesses::default(), Instant::now());
+        let (guesses, begun) = (LoginThrottle::default(), Instant::now());
         let [stranger, application] = [1, 2].map(|host| guesses.pair("zoe", [192, 0, 2, host].into()));
         let turns: Vec<_> =
             (0..1_000).filter_map(|_| guesses.turn(stranger)).map(|at| (at - begun).as_secs()).collect();

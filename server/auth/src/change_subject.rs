@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 /// A part of the tables `users`, `roles` and `permissions`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Subject {
+pub(crate) enum ChangeSubject {
     /// A user with its password and its roles.
     User(Arc<str>),
     /// The permissions of a role.
@@ -14,25 +14,25 @@ pub(crate) enum Subject {
     Holders(Arc<str>),
 }
 
-impl Subject {
+impl ChangeSubject {
     /// Reads the text of [`fmt::Display`], which stands in the Raft log.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text.split_once(' ')? {
-            ("user", name) => Some(Subject::User(name.into())),
-            ("permissions", role) => Some(Subject::Permissions(role.into())),
-            ("holders", role) => Some(Subject::Holders(role.into())),
+            ("user", name) => Some(ChangeSubject::User(name.into())),
+            ("permissions", role) => Some(ChangeSubject::Permissions(role.into())),
+            ("holders", role) => Some(ChangeSubject::Holders(role.into())),
             _ => None,
         }
     }
 }
 
 /// Members of release 0.2.0 take each subject for the key of a configuration. No key matches, since no data id has a blank.
-impl fmt::Display for Subject {
+impl fmt::Display for ChangeSubject {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Subject::User(name) => write!(formatter, "user {name}"),
-            Subject::Permissions(role) => write!(formatter, "permissions {role}"),
-            Subject::Holders(role) => write!(formatter, "holders {role}"),
+            ChangeSubject::User(name) => write!(formatter, "user {name}"),
+            ChangeSubject::Permissions(role) => write!(formatter, "permissions {role}"),
+            ChangeSubject::Holders(role) => write!(formatter, "holders {role}"),
         }
     }
 }

@@ -11,18 +11,18 @@ const COMPILED_BYTES_MAX: usize = 1 << 20;
 
 /// An expression that is compiled at its first use. It equals every other one, because its permission has the text.
 #[derive(Clone, Default)]
-pub(crate) struct Expression {
+pub(crate) struct PermissionRegex {
     whole: OnceLock<Option<Regex>>,
     namespace: OnceLock<Option<Regex>>,
 }
 
-impl PartialEq for Expression {
+impl PartialEq for PermissionRegex {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl Expression {
+impl PermissionRegex {
     pub(crate) fn covers(&self, pattern: &str, resource: &str) -> bool {
         // Nacos 3 calls the default namespace `public`.
         let matches = |it: &Regex| {

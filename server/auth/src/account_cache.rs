@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use tandem_database::DatabaseError;
 
-use super::accounts::Account;
+use super::account::Account;
 use super::passwords;
 use super::role::Role;
-use super::tables::{ByName, Grants, Hashes, Parts, Tables};
+use super::tables::{ByName, ChangedRows, Grants, Hashes, TableRows};
 
 /// Longer than tokens are valid by any usual setting.
 const DELETED_KEPT_S: i64 = 30 * 86_400;
 
 #[derive(Clone, PartialEq)]
-pub(crate) struct Password {
+pub(crate) struct StoredPassword {
     /// BCrypt hash.
     pub(crate) hash: Arc<str>,
     /// When it replaced another one, seconds since the epoch. 0 if that is not known.
@@ -23,8 +23,8 @@ pub(crate) struct Password {
 }
 
 #[derive(Default)]
-pub(crate) struct Known {
-    passwords: ByName<Password>,
+pub(crate) struct AccountCache {
+    passwords: ByName<StoredPassword>,
     grants: Grants,
     roles: ByName<Role>,
     /// Why the last complete read has failed.
@@ -37,13 +37,13 @@ pub(crate) struct Known {
     deleted: ByName<i64>,
 }
 
-impl fmt::Debug for Known {
+impl fmt::Debug for AccountCache {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Known").field("users", &self.passwords.len()).finish_non_exhaustive()
     }
 }
 
-impl Known {
+impl AccountCache {
     pub(crate) fn names(&self) -> impl Iterator<Item = &Arc<str>> {
         self.passwords.keys()
     }
@@ -57,7 +57,7 @@ impl Known {
     }
 
     /// An account by the tables that were just read. For a table that could not be read, the copy counts.
-    pub(crate) fn account_in(&self, tables: &Tables, name: &str) -> Option<Account> {
+    pub(crate) fn account_in(&self, tables: &TableRows, name: &str) -> Option<Account> {
         let password = match &tables.hashes {
             Ok(hashes) => self.dated(name, Arc::clone(hashes.get(name)?)),
             Err(_) => self.passwords.get(name)?.clone(),
@@ -67,7 +67,7 @@ impl Known {
     }
 
     /// Takes every table that could be read. Returns whether anything has changed.
-    pub(crate) fn take_tables(&mut self, tables: Tables, now_s: i64) -> bool {
+    pub(crate) fn take_tables(&mut self, tables: TableRows, now_s: i64) -> bool {
         self.failure = tables.failure();
         self.is_partly_read = self.failure.is_some() && tables.has_any();
         let mut has_changed = false;
@@ -86,7 +86,7 @@ impl Known {
     }
 
     /// Takes some users and roles. Returns whether anything has changed.
-    pub(crate) fn take_parts(&mut self, parts: Parts, now_s: i64) -> bool {
+    pub(crate) fn take_parts(&mut self, parts: ChangedRows, now_s: i64) -> bool {
         let mut has_changed = self.take_hashes(&parts.users, parts.hashes, now_s);
         has_changed |= replace(&mut self.grants, &parts.users, parts.grants);
         has_changed |= replace(&mut self.roles, &[], parts.roles);
@@ -106,7 +106,7 @@ impl Known {
 
     fn take_hashes(&mut self, covered: &[Arc<str>], hashes: Hashes, now_s: i64) -> bool {
         let dated = |(name, hash): (Arc<str>, _)| (Arc::clone(&name), self.dated(&name, hash));
-        let passwords: ByName<Password> = hashes.into_iter().map(dated).collect();
+        let passwords: ByName<StoredPassword> = hashes.into_iter().map(dated).collect();
         let gone = covered.iter().filter(|name| self.passwords.contains_key(*name) && !passwords.contains_key(*name));
         self.deleted.extend(gone.map(|name| (Arc::clone(name), now_s)));
         for name in passwords.keys() {
@@ -116,14 +116,14 @@ impl Known {
     }
 
     /// A hash that was just read, with the time at which it changed.
-    fn dated(&self, name: &str, hash: Arc<str>) -> Password {
+    fn dated(&self, name: &str, hash: Arc<str>) -> StoredPassword {
         // Official members note no time, so the change counts from the last look before it.
         let observed_s = match self.passwords.get(name) {
             Some(former) if former.hash == hash => return former.clone(),
             Some(_) => self.current_s,
             None => self.deleted.get(name).copied().unwrap_or_default(),
         };
-        Password { changed_s: passwords::changed_s(&hash).unwrap_or(observed_s), hash }
+        StoredPassword { changed_s: passwords::changed_s(&hash).unwrap_or(observed_s), hash }
     }
 }
 

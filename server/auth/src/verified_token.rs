@@ -3,27 +3,27 @@
 use std::ops;
 use std::sync::OnceLock;
 
-use super::token::Claims;
+use super::token::TokenClaims;
 
 /// A token with the signature of the cluster's key.
-pub(crate) struct Verified {
+pub(crate) struct VerifiedToken {
     pub(crate) text: Box<str>,
-    claims: Claims,
+    claims: TokenClaims,
     /// The secret that has proved to fit its seal.
     sealed_by: OnceLock<Box<[u8]>>,
 }
 
-impl ops::Deref for Verified {
-    type Target = Claims;
+impl ops::Deref for VerifiedToken {
+    type Target = TokenClaims;
 
-    fn deref(&self) -> &Claims {
+    fn deref(&self) -> &TokenClaims {
         &self.claims
     }
 }
 
-impl Verified {
-    pub(crate) fn new(text: &str, claims: Claims) -> Self {
-        Verified { text: text.into(), claims, sealed_by: OnceLock::new() }
+impl VerifiedToken {
+    pub(crate) fn new(text: &str, claims: TokenClaims) -> Self {
+        VerifiedToken { text: text.into(), claims, sealed_by: OnceLock::new() }
     }
 
     /// Whether its seal was made with this secret.
@@ -45,8 +45,8 @@ mod tests {
 
     #[test]
     fn a_kept_token_ends_with_the_password_that_sealed_it() {
-        let claims = Claims { sub: "zoe".to_owned(), ..Claims::default() };
-        let kept = Verified::new("t", Claims { pwd: claims.seal(b"first"), ..claims });
+        let claims = TokenClaims { sub: "zoe".to_owned(), ..TokenClaims::default() };
+        let kept = VerifiedToken::new("t", TokenClaims { pwd: claims.seal(b"first"), ..claims });
         let secrets: [&[u8]; 4] = [b"other", b"first", b"second", b"first"];
         assert_eq!(secrets.map(|secret| kept.is_sealed_by(secret)), [false, true, false, true]);
     }

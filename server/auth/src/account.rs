@@ -8,9 +8,9 @@ use tandem_common::telemetry::logs::Seldom;
 use tandem_settings::exceptions::Allowance;
 use tracing::warn;
 
-use super::expression;
-use super::known::Password;
-use super::resource::{self, Action, Kind};
+use super::account_cache::StoredPassword;
+use super::permission_regex;
+use super::resource::{self, Action, ResourceKind};
 use super::role::{self, Permission, Role};
 use super::tables::ByName;
 
@@ -43,7 +43,7 @@ impl fmt::Debug for Account {
 
 impl Account {
     /// The account of a user that has the `held` ones of these roles.
-    pub(crate) fn new(password: Password, held: Option<&Vec<Arc<str>>>, roles: &ByName<Role>) -> Self {
+    pub(crate) fn new(password: StoredPassword, held: Option<&Vec<Arc<str>>>, roles: &ByName<Role>) -> Self {
         let held = held.map_or(&[][..], Vec::as_slice);
         Account {
             password: password.hash,
@@ -86,13 +86,13 @@ impl Account {
 
     /// Whether one permission covers everything of a kind in a namespace. Only a star matches the stars in that name, but a
     /// regular expression might do so without covering all.
-    pub(crate) fn may_all(&self, kind: Kind, namespace: &str, action: Action) -> bool {
+    pub(crate) fn may_all(&self, kind: ResourceKind, namespace: &str, action: Action) -> bool {
         let all = resource::of(namespace, "", kind, "");
         let mut permissions = self.permissions_to(action, Some(role::first_part(&all)));
         self.is_admin || permissions.any(|permission| resource::covers(&permission.resource, &all))
     }
 
-    pub(crate) fn may_some(&self, kind: Kind, namespace: Option<&str>, action: Action) -> bool {
+    pub(crate) fn may_some(&self, kind: ResourceKind, namespace: Option<&str>, action: Action) -> bool {
         let reaches = |it: &Permission| {
             resource::reaches(&it.resource, kind, namespace)
                 || self.has_expressions
@@ -104,8 +104,9 @@ impl Account {
 
     /// Tells the operator if a denial may be due to a regular expression that does not count.
     pub(crate) fn explain_denial(&self, user: &str, action: Action) {
-        let meant =
-            self.permissions_to(action, None).find(|it| !self.has_expressions && expression::is_meant(&it.resource));
+        let meant = self
+            .permissions_to(action, None)
+            .find(|it| !self.has_expressions && permission_regex::is_meant(&it.resource));
         if let Some(permission) = meant.filter(|_| NEEDS_EXPRESSIONS.is_due()) {
             let (resource, line) = (&permission.resource, Allowance::RegexPermissions.line(&[]));
             warn!(
@@ -159,8 +160,8 @@ mod tests {
             ("test:*:*", false),
         ] {
             let user = account(false, &[(pattern, "r")]).with_expressions(true);
-            assert_eq!(user.may_all(Kind::Service, "dev", Action::Read), covers_all, "{pattern}");
-            assert!(!user.may_all(Kind::Service, "dev", Action::Write), "{pattern}");
+            assert_eq!(user.may_all(ResourceKind::Service, "dev", Action::Read), covers_all, "{pattern}");
+            assert!(!user.may_all(ResourceKind::Service, "dev", Action::Write), "{pattern}");
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! | after | the node reads |
 //! |---|---|
-//! | a write through this node | its [`Subject`]s, before the write returns |
+//! | a write through this node | its [`ChangeSubject`]s, before the write returns |
 //! | a write in the Raft log | its subjects within a second; everything if it names none |
 //! | a token that may be newer than its account | that user |
 //! | every 3 s at a database server, where official nodes write unannounced | everything |
@@ -21,10 +21,10 @@ use tandem_settings::exceptions::Allowance;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::warn;
 
-use super::accounts::Account;
-use super::known::Known;
-use super::subject::Subject;
-use super::tables::{self, Parts, Tables};
+use super::account::Account;
+use super::account_cache::AccountCache;
+use super::change_subject::ChangeSubject;
+use super::tables::{self, ChangedRows, TableRows};
 
 /// Time between two looks at the embedded database, and at a database server. Official nodes take 15 s.
 const RELOAD_PERIODS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
@@ -37,69 +37,69 @@ const SUBJECTS_MAX: usize = 2_000;
 
 /// The parts of the accounts that must be read again.
 #[derive(Debug, Default)]
-struct Outdated {
-    subjects: BTreeSet<Subject>,
+struct StaleRows {
+    subjects: BTreeSet<ChangeSubject>,
     everything: bool,
 }
 
-impl Outdated {
-    fn add(&mut self, subjects: impl IntoIterator<Item = Subject>) {
+impl StaleRows {
+    fn add(&mut self, subjects: impl IntoIterator<Item = ChangeSubject>) {
         self.subjects.extend(subjects);
         if self.subjects.len() > SUBJECTS_MAX {
-            *self = Outdated { everything: true, ..Outdated::default() };
+            *self = StaleRows { everything: true, ..StaleRows::default() };
         }
     }
 }
 
 #[derive(Debug)]
-struct Reading {
+struct RefreshState {
     /// When the last read began that came to its end.
     begun: Instant,
     /// Stays until it was read, so that the next read makes up for one that failed or was cancelled.
-    outdated: Outdated,
+    outdated: StaleRows,
 }
 
 /// All users, in memory.
 #[derive(Debug)]
-pub(crate) struct Accounts {
+pub(crate) struct AccountStore {
     database: Arc<Database>,
-    known: RwLock<Known>,
+    known: RwLock<AccountCache>,
     /// False when every question goes to the database while that responds (`nacos.core.auth.caching.enabled=false`).
     is_cached: AtomicBool,
     /// The parts that callers have requested since the last read.
-    asked: Mutex<Outdated>,
+    asked: Mutex<StaleRows>,
     /// Locked during a read, so that an older result never replaces a newer one.
-    reading: tokio::sync::Mutex<Reading>,
+    reading: tokio::sync::Mutex<RefreshState>,
     revision: AtomicU64,
     has_expressions: bool,
     warning: Seldom,
 }
 
-impl Accounts {
+impl AccountStore {
     /// Reads them.
     pub(crate) async fn open(
         database: Arc<Database>,
         is_cached: bool,
         allowed: &[Allowance],
     ) -> Result<Self, DatabaseError> {
-        let accounts = Accounts {
+        let accounts = AccountStore {
             has_expressions: allowed.contains(&Allowance::RegexPermissions),
             database,
             known: RwLock::default(),
             is_cached: is_cached.into(),
             asked: Mutex::default(),
-            reading: Reading { begun: Instant::now(), outdated: Outdated::default() }.into(),
+            reading: RefreshState { begun: Instant::now(), outdated: StaleRows::default() }.into(),
             revision: AtomicU64::new(0),
             warning: Seldom::every(Duration::from_secs(60)),
         };
-        accounts.read(&mut Outdated { everything: true, ..Outdated::default() }).await.map(|()| accounts)
+        accounts.read(&mut StaleRows { everything: true, ..StaleRows::default() }).await.map(|()| accounts)
     }
 
     pub(crate) fn set_cached(&self, is_cached: bool) {
         self.is_cached.store(is_cached, Ordering::Relaxed);
     }
 
-    /// Lets [`Accounts::revision`] grow.
+    /// Lets [`AccountStore::revision`] grow.
     pub(crate) fn touch(&self) {
         self.revision.fetch_add(1, Ordering::Release);
     }
@@ -116,7 +116,7 @@ impl Accounts {
             return self.in_memory(name);
         }
         // The refresh reports a table that cannot be read.
-        let reading = timeout(USER_READ_MAX, Tables::read(&self.database, Some(name)));
+        let reading = timeout(USER_READ_MAX, TableRows::read(&self.database, Some(name)));
         let Ok(tables) = reading.await else { return self.in_memory(name) };
         let account = self.known.read().account_in(&tables, name)?;
         Some(Arc::new(account.with_expressions(self.has_expressions)))
@@ -145,12 +145,13 @@ impl Accounts {
     }
 
     /// Executes statements that change only these subjects, and reads those again.
-    pub(crate) async fn write(&self, mut subjects: Vec<Subject>, statements: Vec<Statement>) -> Outcome {
+    pub(crate) async fn write(&self, mut subjects: Vec<ChangeSubject>, statements: Vec<Statement>) -> Outcome {
         // Before the write, which may delete the rows.
         for subject in subjects.clone() {
             subjects.extend(tables::stored_spellings(&self.database, &subject).await?);
         }
-        let outcome = self.database.write_about(subjects.iter().map(Subject::to_string).collect(), statements).await;
+        let outcome =
+            self.database.write_about(subjects.iter().map(ChangeSubject::to_string).collect(), statements).await;
         // A row that exists already may be new to this node.
         if matches!(outcome, Ok(_) | Err(DatabaseError::Duplicate(_))) {
             self.asked.lock().add(subjects);
@@ -162,7 +163,7 @@ impl Accounts {
     /// Reads a user whose credentials may be newer than its account. Many requests share one read.
     pub(crate) async fn catch_up(&self, name: &str) {
         if !self.database.is_unreachable() {
-            self.asked.lock().add([Subject::User(name.into())]);
+            self.asked.lock().add([ChangeSubject::User(name.into())]);
             self.refresh_after(CATCH_UP_PERIOD).await;
         }
     }
@@ -201,7 +202,7 @@ impl Accounts {
         reading.begun = begun;
     }
 
-    async fn read(&self, outdated: &mut Outdated) -> Result<(), DatabaseError> {
+    async fn read(&self, outdated: &mut StaleRows) -> Result<(), DatabaseError> {
         let now_s = now_ms() / 1000;
         self.collect(outdated);
         if !outdated.everything {
@@ -214,23 +215,23 @@ impl Accounts {
         if outdated.everything || !self.database.is_shared() {
             self.known.write().current_s = now_s;
         }
-        *outdated = Outdated::default();
+        *outdated = StaleRows::default();
         Ok(())
     }
 
     /// Adds what callers have asked for, and what the embedded database has changed.
-    fn collect(&self, outdated: &mut Outdated) {
+    fn collect(&self, outdated: &mut StaleRows) {
         let asked = std::mem::take(&mut *self.asked.lock());
         let logged = self.database.take_changed_rights();
-        let parsed: Option<Vec<_>> = logged.subjects.iter().map(|text| Subject::parse(text)).collect();
+        let parsed: Option<Vec<_>> = logged.subjects.iter().map(|text| ChangeSubject::parse(text)).collect();
         outdated.everything |= asked.everything || logged.everything || parsed.is_none();
         outdated.add(asked.subjects.into_iter().chain(parsed.unwrap_or_default()));
         // A query would open it.
         outdated.everything |= self.database.is_untouched();
     }
 
-    async fn read_parts(&self, subjects: &BTreeSet<Subject>, now_s: i64) -> Result<(), DatabaseError> {
-        let parts = Parts::read(&self.database, subjects).await?;
+    async fn read_parts(&self, subjects: &BTreeSet<ChangeSubject>, now_s: i64) -> Result<(), DatabaseError> {
+        let parts = ChangedRows::read(&self.database, subjects).await?;
         if self.known.write().take_parts(parts, now_s) {
             self.touch();
         }
@@ -238,7 +239,7 @@ impl Accounts {
     }
 
     async fn read_tables(&self, now_s: i64) -> Result<(), DatabaseError> {
-        let tables = Tables::read(&self.database, None).await;
+        let tables = TableRows::read(&self.database, None).await;
         if self.known.write().take_tables(tables, now_s) {
             self.touch();
         }
