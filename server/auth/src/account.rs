@@ -1,4 +1,7 @@
-//! A user with the permissions of its roles, and what they allow.
+//! A user's password hash and the permissions of its roles, and the rules that decide what they allow.
+//!
+//! A permission has a pattern, in which a star stands for any text ([`crate::resource`]). Nacos reads a pattern as a
+//! regular expression. Tandem does so too only if the operator has allowed that.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,30 +12,31 @@ use tandem_settings::exceptions::Allowance;
 use tracing::warn;
 
 use super::account_cache::StoredPassword;
+use super::passwords::DEFAULT_HASH;
 use super::permission_regex;
 use super::resource::{self, Action, ResourceKind};
-use super::role::{self, Permission, Role};
+use super::role::{Permission, Role};
 use super::tables::ByName;
 
 /// The role of administrators, who need no permissions.
 pub const ADMIN: &str = "ROLE_ADMIN";
 
-static NEEDS_EXPRESSIONS: Seldom = Seldom::every(Duration::from_secs(30));
+static REGEX_WARNING_LIMIT: Seldom = Seldom::every(Duration::from_secs(30));
 
-/// A user with all permissions of its roles.
+/// A user's password hash, and all permissions of its roles.
 #[derive(Default, Clone, PartialEq)]
 pub(crate) struct Account {
-    /// BCrypt hash.
-    pub(crate) password: Arc<str>,
+    /// The BCrypt hash of the password.
+    pub(crate) password_hash: Arc<str>,
+    /// When the password replaced another one, in seconds since the epoch. 0 if that is not known.
+    pub(crate) password_changed_s: i64,
     /// Whether the user has the role [`ADMIN`].
     pub(crate) is_admin: bool,
     roles: Vec<Role>,
-    /// When the password replaced another one, seconds since the epoch. 0 if that is not known.
-    pub(crate) changed_s: i64,
-    /// Whether the permissions count for services and configurations alone.
-    is_for_data: bool,
-    /// Whether permissions are regular expressions too.
-    has_expressions: bool,
+    /// Whether the account gives access only to the data in namespaces, and not to users, settings or members.
+    is_limited_to_data: bool,
+    /// Whether the patterns of permissions also count as regular expressions.
+    allows_regex: bool,
 }
 
 impl fmt::Debug for Account {
@@ -42,100 +46,140 @@ impl fmt::Debug for Account {
 }
 
 impl Account {
-    /// The account of a user that has the `held` ones of these roles.
-    pub(crate) fn new(password: StoredPassword, held: Option<&Vec<Arc<str>>>, roles: &ByName<Role>) -> Self {
-        let held = held.map_or(&[][..], Vec::as_slice);
+    /// Creates the account of a user that has the roles with these names.
+    pub(crate) fn new(password: StoredPassword, role_names: &[Arc<str>], all_roles: &ByName<Role>) -> Self {
+        let roles = role_names.iter().filter_map(|name| all_roles.get(name));
         Account {
-            password: password.hash,
-            is_admin: held.iter().any(|role| **role == *ADMIN),
-            roles: held.iter().filter_map(|name| roles.get(name)).filter(|role| !role.is_empty()).cloned().collect(),
-            changed_s: password.changed_s,
-            is_for_data: false,
-            has_expressions: false,
+            password_hash: password.hash,
+            password_changed_s: password.changed_s,
+            is_admin: role_names.iter().any(|name| **name == *ADMIN),
+            roles: roles.filter(|role| !role.is_empty()).cloned().collect(),
+            is_limited_to_data: false,
+            allows_regex: false,
         }
     }
 
-    pub(crate) fn with_expressions(self, has_expressions: bool) -> Self {
-        Account { has_expressions, ..self }
+    pub(crate) fn with_regex(self, allows_regex: bool) -> Self {
+        Account { allows_regex, ..self }
     }
 
-    /// Whether any permission concerns this namespace. A pattern begins with the namespace.
+    /// Returns this account without any access beyond the data in namespaces. An administrator keeps only the
+    /// permissions of its other roles.
+    pub(crate) fn limited_to_data(&self) -> Self {
+        Account { is_admin: false, is_limited_to_data: true, ..self.clone() }
+    }
+
+    /// As [`Account::limited_to_data`], but an administrator keeps access to all that data.
+    pub(crate) fn limited_to_data_keeping_admin_access(&self) -> Self {
+        let mut account = self.limited_to_data();
+        if self.is_admin {
+            account.roles.push(Role::new(vec![Permission::new("*:*:*", "rw".into())]));
+        }
+        account
+    }
+
+    /// Whether the password hash is the one in the schemas of Nacos.
+    pub(crate) fn has_default_hash(&self) -> bool {
+        *self.password_hash == *DEFAULT_HASH
+    }
+
+    /// Whether any permission concerns this namespace.
     pub(crate) fn has_permission_in(&self, namespace: &str) -> bool {
-        let concerns = |given: &Permission| {
-            resource::is_match(given.resource.split(':').next().unwrap_or_default(), resource::namespace(namespace))
-                || self.has_expressions && given.expression.reaches(&given.resource, namespace)
-        };
-        self.is_admin || self.permissions_in(Some(resource::namespace(namespace))).any(concerns)
-    }
-
-    /// Whether the user may do this.
-    pub(crate) fn may(&self, resource: &str, action: Action) -> bool {
-        if self.is_for_data && resource::parts(resource).is_none() {
-            return false;
-        }
-        if self.is_admin || resource == resource::PASSWORD {
+        if self.is_admin {
             return true;
         }
-        let covers = |it: &Permission| {
-            resource::covers(&it.resource, resource)
-                || self.has_expressions && it.expression.covers(&it.resource, resource)
-        };
-        !resource.starts_with(resource::CONSOLE)
-            && self.permissions_to(action, Some(role::first_part(resource))).any(covers)
+        let name = resource::namespace(namespace);
+        self.permissions_in(Some(name)).any(|permission| {
+            if resource::is_match(resource::namespace_part(&permission.pattern), name) {
+                return true;
+            }
+            self.allows_regex && permission.regex.covers_any_in(&permission.pattern, namespace)
+        })
     }
 
-    /// Whether one permission covers everything of a kind in a namespace. Only a star matches the stars in that name, but a
-    /// regular expression might do so without covering all.
+    /// Whether the user may access a resource.
+    pub(crate) fn may(&self, resource: &str, action: Action) -> bool {
+        if self.is_limited_to_data && resource::split(resource).is_none() {
+            return false;
+        }
+        if self.is_admin {
+            return true;
+        }
+        // The endpoint itself checks that the password is the user's own.
+        if resource == resource::PASSWORD {
+            return true;
+        }
+        if resource.starts_with(resource::ADMIN_ONLY_PREFIX) {
+            return false;
+        }
+        self.permissions_to(action, Some(resource::namespace_part(resource))).any(|permission| {
+            if resource::covers(&permission.pattern, resource) {
+                return true;
+            }
+            self.allows_regex && permission.regex.covers(&permission.pattern, resource)
+        })
+    }
+
+    /// Whether one permission covers all resources of a kind in a namespace.
+    ///
+    /// Regular expressions do not count here. One of them could match the stars in the name of "all resources" without
+    /// matching every resource.
     pub(crate) fn may_all(&self, kind: ResourceKind, namespace: &str, action: Action) -> bool {
+        if self.is_admin {
+            return true;
+        }
         let all = resource::of(namespace, "", kind, "");
-        let mut permissions = self.permissions_to(action, Some(role::first_part(&all)));
-        self.is_admin || permissions.any(|permission| resource::covers(&permission.resource, &all))
+        let mut permissions = self.permissions_to(action, Some(resource::namespace_part(&all)));
+        permissions.any(|permission| resource::covers(&permission.pattern, &all))
     }
 
+    /// Whether any permission can cover a resource of this kind. Without a namespace, any namespace counts.
     pub(crate) fn may_some(&self, kind: ResourceKind, namespace: Option<&str>, action: Action) -> bool {
-        let reaches = |it: &Permission| {
-            resource::reaches(&it.resource, kind, namespace)
-                || self.has_expressions
-                    && resource::reaches(&it.resource, kind, None)
-                    && namespace.is_some_and(|namespace| it.expression.reaches(&it.resource, namespace))
-        };
-        self.is_admin || self.permissions_to(action, namespace.map(resource::namespace)).any(reaches)
+        if self.is_admin {
+            return true;
+        }
+        self.permissions_to(action, namespace.map(resource::namespace)).any(|permission| {
+            let pattern = &permission.pattern;
+            if resource::can_cover(pattern, kind, namespace) {
+                return true;
+            }
+            let Some(namespace) = namespace else { return false };
+            self.allows_regex
+                && resource::can_cover(pattern, kind, None)
+                && permission.regex.covers_any_in(pattern, namespace)
+        })
     }
 
-    /// Tells the operator if a denial may be due to a regular expression that does not count.
-    pub(crate) fn explain_denial(&self, user: &str, action: Action) {
-        let meant = self
-            .permissions_to(action, None)
-            .find(|it| !self.has_expressions && permission_regex::is_meant(&it.resource));
-        if let Some(permission) = meant.filter(|_| NEEDS_EXPRESSIONS.is_due()) {
-            let (resource, line) = (&permission.resource, Allowance::RegexPermissions.line(&[]));
+    /// Logs a warning if a denial may be due to a permission that was written as a regular expression.
+    pub(crate) fn warn_of_ignored_regex(&self, user: &str, action: Action) {
+        if self.allows_regex {
+            return;
+        }
+        let mut patterns = self.permissions_to(action, None).map(|permission| &permission.pattern);
+        let Some(pattern) = patterns.find(|pattern| permission_regex::looks_like_regex(pattern)) else { return };
+        if REGEX_WARNING_LIMIT.is_due() {
+            let setting = Allowance::RegexPermissions.line(&[]);
             warn!(
-                "refused: the permission {resource:?} of the user {user:?} is a regular expression, but only the \
-                 wildcard * is supported; to allow regular expressions, add {line}"
+                "refused: the permission {pattern:?} of the user {user:?} is a regular expression, but only the \
+                 wildcard * is supported; to allow regular expressions, add {setting}"
             );
         }
     }
 
-    /// The permissions that can concern a namespace. A regular expression can concern any.
+    /// Returns the permissions that can concern a namespace. Without a namespace, it returns all permissions.
     fn permissions_in<'a>(&'a self, namespace: Option<&'a str>) -> impl Iterator<Item = &'a Permission> {
-        self.roles.iter().flat_map(move |role| role.permissions_in(namespace.filter(|_| !self.has_expressions)))
+        // A regular expression can concern any namespace.
+        let namespace = if self.allows_regex { None } else { namespace };
+        self.roles.iter().flat_map(move |role| role.permissions_in(namespace))
     }
 
+    /// Returns the permissions for an action that can concern a namespace.
     fn permissions_to<'a>(
         &'a self,
         action: Action,
         namespace: Option<&'a str>,
     ) -> impl Iterator<Item = &'a Permission> {
-        self.permissions_in(namespace).filter(move |it| it.action.contains(action.letter()))
-    }
-
-    /// The account without any right beyond services and configurations. An administrator keeps all of those, or none.
-    pub(crate) fn for_data(&self, keeps_all: bool) -> Self {
-        let mut account = Account { is_admin: false, is_for_data: true, ..self.clone() };
-        account
-            .roles
-            .extend((self.is_admin && keeps_all).then(|| Role::new(vec![Permission::new("*:*:*", "rw".into())])));
-        account
+        self.permissions_in(namespace).filter(move |permission| permission.action.contains(action.letter()))
     }
 }
 
@@ -159,14 +203,14 @@ mod tests {
             ("dev:[^S].*:*", false),
             ("test:*:*", false),
         ] {
-            let user = account(false, &[(pattern, "r")]).with_expressions(true);
+            let user = account(false, &[(pattern, "r")]).with_regex(true);
             assert_eq!(user.may_all(ResourceKind::Service, "dev", Action::Read), covers_all, "{pattern}");
             assert!(!user.may_all(ResourceKind::Service, "dev", Action::Write), "{pattern}");
         }
     }
 
     #[test]
-    fn rights_are_those_of_official_nodes() {
+    fn permissions_allow_the_same_as_in_nacos() {
         use Action::{Read, Write};
         let admin = account(true, &[]);
         let user = account(false, &[("dev:*:*", "r"), (":*:*", "rw"), ("console/*", "rw"), ("naming/switches", "w")]);

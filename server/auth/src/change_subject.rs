@@ -1,21 +1,22 @@
-//! Names what a write changes, so that a node reads only that again.
+//! Names the rows that a write changes. The Raft log stores these names with each transaction, so that every node reads only
+//! the changed rows again.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// A part of the tables `users`, `roles` and `permissions`.
+/// The rows of the tables `users`, `roles` and `permissions` that a write changes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ChangeSubject {
-    /// A user with its password and its roles.
+    /// The password and the roles of the user with this name.
     User(Arc<str>),
-    /// The permissions of a role.
+    /// The permissions of the role with this name.
     Permissions(Arc<str>),
-    /// The users that have lost a role.
+    /// The list of users that have the role with this name.
     Holders(Arc<str>),
 }
 
 impl ChangeSubject {
-    /// Reads the text of [`fmt::Display`], which stands in the Raft log.
+    /// Parses the text that [`fmt::Display`] writes into the Raft log.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text.split_once(' ')? {
             ("user", name) => Some(ChangeSubject::User(name.into())),
@@ -24,9 +25,19 @@ impl ChangeSubject {
             _ => None,
         }
     }
+
+    /// Returns the same kind of subject for another user or role.
+    pub(crate) fn with_name(&self, name: Arc<str>) -> Self {
+        match self {
+            ChangeSubject::User(_) => ChangeSubject::User(name),
+            ChangeSubject::Permissions(_) => ChangeSubject::Permissions(name),
+            ChangeSubject::Holders(_) => ChangeSubject::Holders(name),
+        }
+    }
 }
 
-/// Members of release 0.2.0 take each subject for the key of a configuration. No key matches, since no data id has a blank.
+/// A member of release 0.2.0 reads each subject as the key of a configuration. That does no harm: the text contains a space,
+/// and no data id does.
 impl fmt::Display for ChangeSubject {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

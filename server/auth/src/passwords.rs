@@ -1,7 +1,8 @@
-//! Passwords as official nodes keep them: hashed with BCrypt, cost 10.
+//! Hashes and verifies passwords as Nacos does, with BCrypt at cost 10.
 //!
-//! The official table has no column for the time of a change, which ends the tokens of official members. So the salt
-//! has it: a mark of three bytes, five bytes of seconds since the epoch, and eight random bytes.
+//! Changing a password must revoke the tokens that Nacos members have issued, but the table of Nacos has no column for the
+//! time of the change. So the salt stores that time. It consists of a marker of three bytes, five bytes of seconds since
+//! the epoch, and eight random bytes.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -17,171 +18,224 @@ use tandem_common::clock::now_ms;
 use tandem_settings::auth::SigningKey;
 use tokio::sync::{OnceCell, Semaphore};
 
-use super::Denied;
 use super::login_throttle::LoginThrottle;
+use super::{DEFAULT_USER, Denied};
 
-/// The cost that official nodes use: about 70 ms of processor time for each hash.
+/// The cost that Nacos uses. One hash takes about 70 ms of processor time.
 const COST: u32 = 10;
-/// Hash of the password `nacos` in the official schema. Passwords of unknown users are compared with it, so that
-/// response times do not reveal which users exist.
+/// The hash of the default password in the schemas of Nacos.
 pub(crate) const DEFAULT_HASH: &str = tandem_database::tables::FIRST_PASSWORD;
-/// The text of [`Denied::Failed`] for a caller that has sent too many wrong passwords.
-pub const TOO_MANY_GUESSES: &str = "too many wrong passwords for this user from this address; try again later";
-/// The asker of the hashes that the node computes for itself.
+/// The caller for the hashes that the node computes for itself.
 pub(crate) const THIS_NODE: Asker = Asker { address: IpAddr::V4(Ipv4Addr::LOCALHOST), is_member: true };
-const SALT_MARK: [u8; 3] = *b"Tdm";
-/// How long a login waits for a place among the computations.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The beginning of every salt that stores a time.
+const SALT_MARKER: [u8; 3] = *b"Tdm";
+/// How long a login waits for room in the queue of hash computations.
+const QUEUE_WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// A user and the digest of a password, with the result that all its senders wait for.
-type Checks = HashMap<(String, [u8; 32]), Weak<OnceCell<bool>>>;
+/// A fast keyed digest of a password. It identifies a password in memory without revealing it.
+pub(crate) type PasswordDigest = [u8; 32];
 
-/// Hashes and compares passwords, without letting logins take all processors.
+/// The verifications in progress, by user name and digest. Simultaneous logins with the same password share one result.
+type RunningChecks = HashMap<(String, PasswordDigest), Weak<OnceCell<bool>>>;
+
+/// Whether a new password is the user's first one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NewPassword {
+    /// A first password revokes no token, because clients may bring tokens from the cluster that they migrate from.
+    First,
+    /// A replacement revokes the tokens that were issued before it.
+    Replacement,
+}
+
+/// Hashes and verifies passwords, and keeps logins from taking all processors.
 #[derive(Debug)]
 pub(crate) struct PasswordChecker {
-    /// Running and waiting computations, shared by client addresses.
-    waiting: Arc<Budget>,
-    /// Running computations.
-    turns: Semaphore,
-    /// For each user, a keyed digest of the last accepted password and its hash. Clients log in repeatedly, and some
-    /// send the password with every request: only the first one computes a hash.
-    confirmed: Mutex<HashMap<String, [u8; 32]>>,
-    checks: Mutex<Checks>,
-    guesses: LoginThrottle,
-    key: SigningKey,
+    /// Limits the hash computations that run or wait, for each caller's address.
+    queue: Arc<Budget>,
+    /// Limits the hash computations that run.
+    cpu_permits: Semaphore,
+    /// The last right password of each user. Some clients send the password with every request, and only their first
+    /// request computes a hash.
+    verified: Mutex<HashMap<String, PasswordDigest>>,
+    running_checks: Mutex<RunningChecks>,
+    throttle: LoginThrottle,
+    digest_key: SigningKey,
 }
 
 impl PasswordChecker {
-    /// At most `waiting` hashes at once.
-    pub(crate) fn new(waiting: Shares) -> Self {
+    /// Creates a checker whose queue holds this many hash computations.
+    pub(crate) fn new(queue_size: Shares) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         PasswordChecker {
-            waiting: Budget::new(waiting),
-            turns: Semaphore::new((processors / 2).max(1)),
-            confirmed: Mutex::default(),
-            checks: Mutex::default(),
-            guesses: LoginThrottle::default(),
-            key: SigningKey::random(),
+            queue: Budget::new(queue_size),
+            cpu_permits: Semaphore::new((processors / 2).max(1)),
+            verified: Mutex::default(),
+            running_checks: Mutex::default(),
+            throttle: LoginThrottle::default(),
+            digest_key: SigningKey::random(),
         }
     }
 
-    /// Whether a password matches the hash of a user. The hash of an unknown user is `None`.
+    /// Returns whether a password matches the hash of a user. The hash is `None` for an unknown user.
     ///
     /// # Errors
-    /// Too many computations are waiting, or the caller has sent too many wrong passwords.
-    pub(crate) async fn is_right(
+    /// When too many computations are waiting, or the caller has sent too many wrong passwords.
+    pub(crate) async fn verify(
         &self,
         user: &str,
         hash: Option<&str>,
         password: &str,
-        asker: Asker,
+        caller: Asker,
     ) -> Result<bool, Denied> {
-        let (compared, pair) = (hash.unwrap_or(DEFAULT_HASH), self.guesses.pair(user, asker.address));
-        let seal = self.seal(compared, password);
-        let is_confirmed = || hash.is_some() && self.confirmed.lock().get(user) == Some(&seal);
-        let mut has_had_turn = false;
+        let key = self.throttle.key(user, caller.address);
+        let digest = self.digest(hash.unwrap_or(DEFAULT_HASH), password);
+        let may_skip_delay = self.throttle.may_skip_delay(key);
+        if may_skip_delay && hash.is_some() && self.was_verified(user, digest) {
+            self.throttle.record_success(key, false);
+            return Ok(true);
+        }
+
+        // Of several simultaneous logins with the same password, only one is counted and computed.
+        let mut was_counted = false;
         let check = async || {
-            self.take_turn(user, asker).await?;
-            has_had_turn = true;
-            let (compared, sent) = (compared.to_owned(), password.to_owned());
-            let verify = move || bcrypt::verify(sent, &compared).unwrap_or(false);
-            let is_right = is_confirmed() || self.compute(asker, verify).await? && hash.is_some();
-            if is_right {
-                self.confirmed.lock().insert(user.to_owned(), seal);
-            }
-            Ok::<_, Denied>(is_right)
+            self.delay_attempt(user, caller).await?;
+            was_counted = true;
+            self.compare_with_hash(user, hash, password, caller).await
         };
-        let is_right = self.guesses.is_trusted(pair) && is_confirmed()
-            || *self.shared_check(user, seal).get_or_try_init(check).await?;
+        let is_right = *self.running_check(user, digest).get_or_try_init(check).await?;
         if is_right {
-            self.guesses.accepted(pair, has_had_turn);
+            self.throttle.record_success(key, was_counted);
         }
         Ok(is_right)
     }
 
-    /// Counts an attempt as a wrong password, and waits for its turn.
-    pub(crate) async fn take_turn(&self, user: &str, asker: Asker) -> Result<(), Denied> {
-        let turn = self.guesses.turn(self.guesses.pair(user, asker.address));
-        tokio::time::sleep_until(turn.ok_or_else(|| Denied::Failed(TOO_MANY_GUESSES.to_owned()))?).await;
+    async fn compare_with_hash(
+        &self,
+        user: &str,
+        hash: Option<&str>,
+        password: &str,
+        caller: Asker,
+    ) -> Result<bool, Denied> {
+        let user_exists = hash.is_some();
+        // The password of an unknown user is hashed too, so that the response time does not reveal which users exist.
+        let hash = hash.unwrap_or(DEFAULT_HASH).to_owned();
+        let digest = self.digest(&hash, password);
+        if user_exists && self.was_verified(user, digest) {
+            return Ok(true);
+        }
+        let password = password.to_owned();
+        let hash_matches = self.compute(caller, move || bcrypt::verify(password, &hash).unwrap_or(false)).await?;
+        if !hash_matches || !user_exists {
+            return Ok(false);
+        }
+        self.verified.lock().insert(user.to_owned(), digest);
+        Ok(true)
+    }
+
+    fn was_verified(&self, user: &str, digest: PasswordDigest) -> bool {
+        self.verified.lock().get(user) == Some(&digest)
+    }
+
+    /// Counts an attempt as a wrong password, and waits until the throttle lets it be checked.
+    pub(crate) async fn delay_attempt(&self, user: &str, caller: Asker) -> Result<(), Denied> {
+        let key = self.throttle.key(user, caller.address);
+        let scheduled = self.throttle.schedule(key).ok_or(Denied::TooManyAttempts)?;
+        tokio::time::sleep_until(scheduled).await;
         Ok(())
     }
 
-    /// A keyed digest of a login that a directory checks.
-    pub(crate) fn digest(&self, user: &str, password: &str) -> [u8; 32] {
-        self.seal(&format!("{}:{user}", user.len()), password)
+    /// Whether a password of this user that is already known to be right may pass without a delay.
+    pub(crate) fn may_skip_delay(&self, user: &str, caller: Asker) -> bool {
+        self.throttle.may_skip_delay(self.throttle.key(user, caller.address))
     }
 
-    /// Whether a password of this user that is known to be right passes without a turn.
-    pub(crate) fn is_trusted(&self, user: &str, asker: Asker) -> bool {
-        self.guesses.is_trusted(self.guesses.pair(user, asker.address))
+    /// Records that the LDAP directory has accepted an attempt that was counted as a wrong password.
+    pub(crate) fn record_ldap_success(&self, user: &str, caller: Asker) {
+        self.throttle.record_success(self.throttle.key(user, caller.address), true);
     }
 
-    /// Notes that a directory has accepted the password that [`Self::is_right`] has just counted as wrong.
-    pub(crate) fn accept(&self, user: &str, asker: Asker) {
-        self.guesses.accepted(self.guesses.pair(user, asker.address), true);
+    /// Returns the digest of an LDAP login, for which this node has no hash.
+    pub(crate) fn ldap_digest(&self, user: &str, password: &str) -> PasswordDigest {
+        self.digest(&format!("{}:{user}", user.len()), password)
     }
 
-    /// The check of this password that is in progress, or a new one.
-    fn shared_check(&self, user: &str, seal: [u8; 32]) -> Arc<OnceCell<bool>> {
-        let mut checks = self.checks.lock();
+    /// Returns the shared result of the verification of this password, which may be in progress already.
+    fn running_check(&self, user: &str, digest: PasswordDigest) -> Arc<OnceCell<bool>> {
+        let mut checks = self.running_checks.lock();
+        // The entries of finished checks are removed now and then.
         if checks.len().is_multiple_of(64) {
             checks.retain(|_, check| check.strong_count() > 0);
         }
-        let known = checks.entry((user.to_owned(), seal)).or_default();
-        let check = known.upgrade().unwrap_or_default();
-        *known = Arc::downgrade(&check);
+        let entry = checks.entry((user.to_owned(), digest)).or_default();
+        let check = entry.upgrade().unwrap_or_default();
+        *entry = Arc::downgrade(&check);
         check
     }
 
-    /// The hash of a new password. A first one ends no token: clients may bring theirs from the cluster that they leave.
-    pub(crate) async fn hash(&self, password: &str, replaces: bool, asker: Asker) -> Result<String, Denied> {
-        let (password, seconds) = (password.to_owned(), if replaces { now_ms() / 1000 } else { 0 });
-        self.compute(asker, move || hash_at(&password, seconds)).await?
+    /// Computes the hash of a new password.
+    pub(crate) async fn hash(&self, password: &str, kind: NewPassword, caller: Asker) -> Result<String, Denied> {
+        let changed_s = match kind {
+            NewPassword::First => 0,
+            NewPassword::Replacement => now_ms() / 1000,
+        };
+        let password = password.to_owned();
+        self.compute(caller, move || hash_at(&password, changed_s)).await?
     }
 
+    /// Runs a hash computation on a blocking thread, once a processor is free for it.
     async fn compute<T: Send + 'static>(
         &self,
-        asker: Asker,
+        caller: Asker,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Denied> {
         let failed = |why: &str| Denied::Failed(why.to_owned());
-        let mut place = self.waiting.open(asker);
-        if !place.grow_within(1, PATIENCE).await {
+        let mut queue_slot = self.queue.open(caller);
+        let has_slot = queue_slot.grow_within(1, QUEUE_WAIT_MAX).await;
+        if !has_slot {
             return Err(failed("too many logins at once"));
         }
-        let _turn = self.turns.acquire().await.map_err(|_| failed("the node stops"))?;
+        let _permit = self.cpu_permits.acquire().await.map_err(|_| failed("the node stops"))?;
         tokio::task::spawn_blocking(work).await.map_err(|_| failed("a password could not be hashed"))
     }
 
-    fn seal(&self, hash: &str, password: &str) -> [u8; 32] {
+    /// Returns the digest of a password together with its hash, so that a changed hash invalidates the digest.
+    fn digest(&self, hash: &str, password: &str) -> PasswordDigest {
         // Hashes have a fixed length, so different pairs never give the same input.
-        self.key.mac().chain_update(hash).chain_update(password).finalize().into_bytes().into()
+        self.digest_key.mac().chain_update(hash).chain_update(password).finalize().into_bytes().into()
     }
 }
 
-/// A random password.
+/// Whether BCrypt takes this text for the default password.
+pub(crate) fn is_default_password(password: &str) -> bool {
+    // BCrypt repeats a password with a zero byte after it, so "nacos\0nacos" has the same hash as "nacos".
+    password.split('\0').next() == Some(DEFAULT_USER)
+}
+
+/// Generates a random password.
 pub fn generate() -> String {
     Alphanumeric.sample_string(&mut rand::rng(), 20)
 }
 
-/// The hash of a password that replaced another one at this time, seconds since the epoch. Blocks.
+/// Computes the hash of a password that replaced another one at `changed_s`, in seconds since the epoch. This blocks.
 ///
 /// # Errors
-/// None with the present library.
-pub fn hash_at(password: &str, seconds: i64) -> Result<String, Denied> {
+/// When the BCrypt library rejects the cost, which it does not do for this one.
+pub fn hash_at(password: &str, changed_s: i64) -> Result<String, Denied> {
     let mut salt: [u8; 16] = rand::random();
-    salt[..8].copy_from_slice(&seconds.to_be_bytes());
-    salt[..3].copy_from_slice(&SALT_MARK);
+    // The marker overwrites the three highest bytes of the time, which are zero.
+    salt[..8].copy_from_slice(&changed_s.to_be_bytes());
+    salt[..3].copy_from_slice(&SALT_MARKER);
     let hash = bcrypt::hash_with_salt(password, COST, salt).map_err(|error| Denied::Failed(error.to_string()))?;
-    // Official nodes accept no other version.
+    // Nacos accepts no other version.
     Ok(hash.format_for_version(Version::TwoA))
 }
 
-/// When a hash of this program replaced another one, seconds since the epoch; 0 for a first password. `None` for the
-/// hashes of other programs.
+/// Returns the time that [`hash_at`] has stored in a hash, which is 0 for a first password. Returns `None` for a hash that
+/// another program has made.
 pub(crate) fn changed_s(hash: &str) -> Option<i64> {
     let salt = hash.parse::<HashParts>().ok()?.get_salt_raw();
-    Some(salt.strip_prefix(&SALT_MARK)?.iter().take(5).fold(0, |seconds, byte| seconds << 8 | i64::from(*byte)))
+    let time_bytes = salt.strip_prefix(&SALT_MARKER)?.iter().take(5);
+    Some(time_bytes.fold(0, |seconds, byte| (seconds << 8) | i64::from(*byte)))
 }
 
 #[cfg(test)]
@@ -193,42 +247,42 @@ mod tests {
     const ASKER: Asker = Asker { address: IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), is_member: false };
 
     #[tokio::test]
-    async fn hashes_are_those_of_official_nodes() {
+    async fn hashes_are_compatible_with_nacos() {
         let passwords = PasswordChecker::new(Shares { all: 4, reserved: 0 });
-        assert_eq!(passwords.is_right("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));
-        assert_eq!(passwords.is_right("nacos", None, "nacos", ASKER).await, Ok(false));
-        let hash = passwords.hash("Y!k+#t@3%&Z", true, ASKER).await.unwrap();
+        assert_eq!(passwords.verify("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));
+        assert_eq!(passwords.verify("nacos", None, "nacos", ASKER).await, Ok(false));
+        let hash = passwords.hash("Y!k+#t@3%&Z", NewPassword::Replacement, ASKER).await.unwrap();
         assert!(hash.starts_with("$2a$10$") && hash.len() == 60, "{hash}");
         assert!(changed_s(&hash).is_some_and(|seconds| (0..600).contains(&(now_ms() / 1000 - seconds))));
         assert_eq!(changed_s(DEFAULT_HASH), None);
         // The earlier password of the user is not remembered beyond its hash.
-        assert_eq!(passwords.is_right("nacos", Some(&hash), "nacos", ASKER).await, Ok(false));
-        assert_eq!(passwords.is_right("nacos", Some(&hash), "Y!k+#t@3%&Z", ASKER).await, Ok(true));
+        assert_eq!(passwords.verify("nacos", Some(&hash), "nacos", ASKER).await, Ok(false));
+        assert_eq!(passwords.verify("nacos", Some(&hash), "Y!k+#t@3%&Z", ASKER).await, Ok(true));
     }
 
     #[tokio::test]
-    async fn logins_with_one_password_share_one_place() {
+    async fn simultaneous_logins_with_one_password_share_one_computation() {
         let passwords = PasswordChecker::new(Shares { all: 4, reserved: 0 });
         let mut logins = Box::pin(futures::future::join_all(
-            (0..300).map(|_| passwords.is_right("nacos", Some(DEFAULT_HASH), "nacos", ASKER)),
+            (0..300).map(|_| passwords.verify("nacos", Some(DEFAULT_HASH), "nacos", ASKER)),
         ));
-        let turn = passwords.turns.acquire_many(passwords.turns.available_permits() as u32).await;
+        let permits = passwords.cpu_permits.acquire_many(passwords.cpu_permits.available_permits() as u32).await;
         for _ in 0..300 {
             assert!(futures::poll!(&mut logins).is_pending());
             tokio::task::yield_now().await;
         }
-        assert!(passwords.waiting.take(ASKER, 2).is_some());
-        drop(turn);
+        assert!(passwords.queue.take(ASKER, 2).is_some());
+        drop(permits);
         assert_eq!(logins.await, vec![Ok(true); 300]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_right_password_is_confirmed_once_and_others_wait_for_a_place() {
+    async fn a_full_queue_refuses_a_new_password_but_not_a_verified_one() {
         let passwords = PasswordChecker::new(Shares { all: 4, reserved: 0 });
-        assert_eq!(passwords.is_right("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));
-        let _taken = passwords.waiting.take(ASKER, 3).unwrap();
-        assert_eq!(passwords.is_right("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));
-        let refused = passwords.is_right("nacos", Some(DEFAULT_HASH), "guess", ASKER).await;
+        assert_eq!(passwords.verify("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));
+        let _taken = passwords.queue.take(ASKER, 3).unwrap();
+        assert_eq!(passwords.verify("nacos", Some(DEFAULT_HASH), "nacos", ASKER).await, Ok(true));
+        let refused = passwords.verify("nacos", Some(DEFAULT_HASH), "guess", ASKER).await;
         assert!(matches!(refused, Err(Denied::Failed(_))), "{refused:?}");
     }
 }

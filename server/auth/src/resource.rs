@@ -1,17 +1,20 @@
-//! Names of what is guarded, and the patterns that permissions have for them
-//! (compat/spec/config-auth-console.md §5.3).
+//! The names of resources, and the patterns by which permissions refer to them (compat/spec/config-auth-console.md §5.3).
+//!
+//! A resource in a namespace is called `NAMESPACE:GROUP:KIND/NAME`, such as `dev:DEFAULT_GROUP:config/app.yaml`. The
+//! default namespace is the empty text. A few other resources have fixed names, such as [`SWITCHES`]. A pattern is a name
+//! in which a star stands for any text, such as `dev:*:*`.
 
-/// Kind of access to a resource.
+/// The kind of access to a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// Reads it.
+    /// Reading the resource.
     Read,
-    /// Changes it.
+    /// Changing the resource.
     Write,
 }
 
 impl Action {
-    /// The letter that the action of a permission (`r`, `w` or `rw`) must contain.
+    /// Returns the letter that the action of a permission (`r`, `w` or `rw`) must contain.
     pub(crate) fn letter(self) -> char {
         match self {
             Action::Read => 'r',
@@ -20,7 +23,7 @@ impl Action {
     }
 }
 
-/// The kinds of data in a namespace.
+/// The kinds of resources in a namespace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ResourceKind {
     /// Configurations.
@@ -32,8 +35,10 @@ pub enum ResourceKind {
 }
 
 impl ResourceKind {
-    /// Its name in a resource.
-    pub(crate) fn word(self) -> &'static str {
+    const ALL: [ResourceKind; 3] = [ResourceKind::Config, ResourceKind::Service, ResourceKind::Ai];
+
+    /// Returns the word for this kind in the name of a resource.
+    fn word(self) -> &'static str {
         match self {
             ResourceKind::Config => "config",
             ResourceKind::Service => "naming",
@@ -42,88 +47,129 @@ impl ResourceKind {
     }
 }
 
-/// Prefix of resources for administrators only.
-pub(crate) const CONSOLE: &str = "console/";
-/// Data of all namespaces. In official nodes this resource guards SQL on the embedded database.
+/// The beginning of the resources that only administrators may access.
+pub(crate) const ADMIN_ONLY_PREFIX: &str = "console/";
+/// The resource for the data of all namespaces. Nacos uses it to guard SQL on its embedded database.
 pub const ADMIN: &str = "nacos/admin";
-/// The switches of naming.
+/// The resource for the switches of the naming service.
 pub const SWITCHES: &str = "naming/switches";
-/// Changing a password. Every user may do it; the endpoint checks whose password it is.
+/// The resource for changing a password. Every user has access; the endpoint checks whose password it is.
 pub const PASSWORD: &str = "console/user/password";
 
-/// A namespace in the name of a resource. The default one has no name, but clients call it `public` or `null`.
+/// Returns a namespace as the name of a resource has it. The default namespace, which clients call `public` or `null`,
+/// becomes the empty text.
 pub fn namespace(text: &str) -> &str {
-    if ["public", "null"].iter().any(|name| text.eq_ignore_ascii_case(name)) { "" } else { text }
+    let is_default = text.eq_ignore_ascii_case("public") || text.eq_ignore_ascii_case("null");
+    if is_default { "" } else { text }
 }
 
-/// A service, or all services of a namespace when the name is empty.
+/// Returns the resource of a service. With an empty name, it stands for all services of the namespace.
 pub fn of_service(namespace: &str, group: &str, name: &str) -> String {
     of(namespace, group, ResourceKind::Service, name)
 }
 
-/// A configuration, or all configurations of a namespace when the data id is empty.
+/// Returns the resource of a configuration. With an empty data id, it stands for all configurations of the namespace.
 pub fn of_config(namespace: &str, group: &str, data_id: &str) -> String {
     of(namespace, group, ResourceKind::Config, data_id)
 }
 
-/// An MCP server or an agent, or all of a namespace when the name is empty.
+/// Returns the resource of an MCP server or an agent. With an empty name, it stands for all of them in the namespace.
 pub fn of_ai(namespace: &str, name: &str) -> String {
     of(namespace, "DEFAULT_GROUP", ResourceKind::Ai, name)
 }
 
-/// A lock. Locks have no namespace, and Nacos counts them to the default one.
+/// Returns the resource of a lock. Locks have no namespace, and Nacos puts them into the default namespace.
 pub fn of_lock(key: &str) -> String {
     format!(":*:lock/{key}")
 }
 
-pub(crate) fn of(space: &str, group: &str, kind: ResourceKind, name: &str) -> String {
-    // The first colon ends the namespace, and the first slash the kind.
-    let (space, kind) = (namespace(space).replace(':', "%3A"), kind.word());
-    match name {
-        "" => format!("{space}:*:{kind}/*"),
-        _ => format!("{space}:{}:{kind}/{name}", group.replace('/', "%2F")),
+/// Returns the name of a resource. With an empty name, it stands for all resources of the kind in the namespace.
+pub(crate) fn of(namespace_id: &str, group: &str, kind: ResourceKind, name: &str) -> String {
+    // The first colon ends the namespace, and the first slash ends the kind. So neither may occur earlier.
+    let namespace = namespace(namespace_id).replace(':', "%3A");
+    let kind = kind.word();
+    if name.is_empty() {
+        return format!("{namespace}:*:{kind}/*");
     }
+    let group = group.replace('/', "%2F");
+    format!("{namespace}:{group}:{kind}/{name}")
 }
 
-/// Namespace, group, and kind with name. `None` for resources that are no service and no configuration.
-pub(crate) fn parts(resource: &str) -> Option<[&str; 3]> {
-    let (space, rest) = resource.split_once(':')?;
-    let (group, _) = rest.split_once('/')?.0.rsplit_once(':')?;
-    Some([space, group, rest.get(group.len() + 1..)?])
+/// Returns the beginning of a resource or a pattern, up to its first colon.
+pub(crate) fn namespace_part(resource: &str) -> &str {
+    resource.split(':').next().unwrap_or_default()
 }
 
-/// Whether the pattern of a permission covers a resource. Each of its three parts covers the same part of the name
-/// alone: groups and names may have colons, and `dev:A:*` must not open the group `A:x`.
+/// The three parts of the name of a resource in a namespace.
+pub(crate) struct ResourceParts<'a> {
+    namespace: &'a str,
+    group: &'a str,
+    /// `KIND/NAME`.
+    kind_and_name: &'a str,
+}
+
+/// Splits the name of a resource. Returns `None` for a resource that is in no namespace.
+pub(crate) fn split(resource: &str) -> Option<ResourceParts<'_>> {
+    let (namespace, rest) = resource.split_once(':')?;
+    let (group_and_kind, _name) = rest.split_once('/')?;
+    let (group, _kind) = group_and_kind.rsplit_once(':')?;
+    Some(ResourceParts { namespace, group, kind_and_name: rest.get(group.len() + 1..)? })
+}
+
+/// Whether the pattern of a permission covers a resource.
+///
+/// Each part of the pattern must match the same part of the resource. Groups and names may contain colons, and the
+/// pattern `dev:A:*` must not give access to the group `A:x`.
 pub(crate) fn covers(pattern: &str, resource: &str) -> bool {
-    let (of_space, rest) = pattern.split_once(':').unwrap_or_default();
-    let mut colons = rest.split('/').next().unwrap_or_default().match_indices(':').peekable();
-    let (Some([space, group, name]), Some(_)) = (parts(resource), colons.peek()) else {
-        return is_match(pattern, resource);
+    let (namespace_pattern, rest) = pattern.split_once(':').unwrap_or_default();
+    let before_slash = rest.split('/').next().unwrap_or_default();
+    let has_three_parts = before_slash.contains(':');
+    let parts = match split(resource) {
+        Some(parts) if has_three_parts => parts,
+        _ => return is_match(pattern, resource),
     };
-    is_match(of_space, space) && colons.any(|(at, _)| is_match(&rest[..at], group) && is_match(&rest[at + 1..], name))
-}
-
-/// Whether a pattern can cover anything of a kind, in one namespace or in any.
-pub(crate) fn reaches(pattern: &str, kind: ResourceKind, space: Option<&str>) -> bool {
-    let of_space = pattern.split(':').next().unwrap_or_default();
-    let named = pattern.split_once('/').and_then(|(before, _)| before.rsplit_once(':')).map(|(_, word)| word);
-    let is_of_other = [ResourceKind::Config, ResourceKind::Service, ResourceKind::Ai]
-        .iter()
-        .any(|it| *it != kind && named == Some(it.word()));
-    !of_space.contains('/') && !is_of_other && space.is_none_or(|it| is_match(of_space, namespace(it)))
-}
-
-/// Whether a pattern, in which a star stands for any text, describes the whole name. Official nodes take the rest of a
-/// pattern for a regular expression, so that `a.b` gives a right to `axb` as well.
-pub fn is_match(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let Some(mut rest) = parts.next().and_then(|start| name.strip_prefix(start)) else { return false };
-    let Some(end) = parts.next_back() else { return rest.is_empty() };
-    for part in parts {
-        let Some((_, behind)) = rest.split_once(part) else { return false };
-        rest = behind;
+    if !is_match(namespace_pattern, parts.namespace) {
+        return false;
     }
-    rest.ends_with(end)
+    // Any colon before the slash may be the one that ends the group.
+    before_slash
+        .match_indices(':')
+        .any(|(colon, _)| is_match(&rest[..colon], parts.group) && is_match(&rest[colon + 1..], parts.kind_and_name))
+}
+
+/// Whether a pattern can cover any resource of a kind. Without a namespace, any namespace counts.
+pub(crate) fn can_cover(pattern: &str, kind: ResourceKind, namespace_id: Option<&str>) -> bool {
+    let namespace_pattern = namespace_part(pattern);
+    // Such a pattern is for a resource with a fixed name.
+    if namespace_pattern.contains('/') {
+        return false;
+    }
+    if kind_in(pattern).is_some_and(|named| named != kind) {
+        return false;
+    }
+    namespace_id.is_none_or(|id| is_match(namespace_pattern, namespace(id)))
+}
+
+/// Returns the kind that a pattern names without a star.
+fn kind_in(pattern: &str) -> Option<ResourceKind> {
+    let (before_slash, _) = pattern.split_once('/')?;
+    let (_, word) = before_slash.rsplit_once(':')?;
+    ResourceKind::ALL.into_iter().find(|kind| kind.word() == word)
+}
+
+/// Whether a pattern, in which a star stands for any text, matches the whole name.
+///
+/// No other character is special. Nacos reads the pattern as a regular expression, so that `a.b` also matches `axb` there.
+pub fn is_match(pattern: &str, name: &str) -> bool {
+    let mut literals = pattern.split('*');
+    let first = literals.next().unwrap_or_default();
+    let Some(mut rest) = name.strip_prefix(first) else { return false };
+    let Some(last) = literals.next_back() else { return rest.is_empty() };
+    for literal in literals {
+        let Some((_, after)) = rest.split_once(literal) else { return false };
+        rest = after;
+    }
+    rest.ends_with(last)
 }
 
 #[cfg(test)]
@@ -131,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_those_of_official_nodes() {
+    fn resources_have_the_same_names_as_in_nacos() {
         assert_eq!(of_service("public", "DEFAULT_GROUP", "s"), ":DEFAULT_GROUP:naming/s");
         assert_eq!(of_service("dev", "", ""), "dev:*:naming/*");
         assert_eq!(of_config("dev", "G", "app.yaml"), "dev:G:config/app.yaml");
@@ -160,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn only_stars_stand_for_something_else() {
+    fn only_a_star_is_a_wildcard() {
         for (pattern, name, matches) in [
             ("dev:*:*", "dev:G:config/app", true),
             ("dev:*:*", "dev:*:naming/*", true),

@@ -1,43 +1,50 @@
-//! The permissions of a role. All its users share them.
+//! The permissions of a role, indexed by namespace. All users with the role share one copy.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::permission_regex::PermissionRegex;
+use super::resource;
 
+/// A row of the table `permissions`, without its role.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Permission {
-    /// A pattern, see [`super::resource::covers`].
-    pub(crate) resource: Arc<str>,
+    /// The pattern of the resources, such as `dev:*:*`.
+    pub(crate) pattern: Arc<str>,
     /// `r`, `w` or `rw`.
     pub(crate) action: Arc<str>,
-    pub(crate) expression: PermissionRegex,
+    /// The same pattern as a regular expression.
+    pub(crate) regex: PermissionRegex,
 }
 
 impl Permission {
-    /// Nacos 3 calls the default namespace `public`.
-    pub(crate) fn new(resource: &str, action: Arc<str>) -> Self {
-        let resource = resource.strip_prefix("public").filter(|rest| rest.starts_with(':')).unwrap_or(resource);
-        Permission { resource: resource.into(), action, expression: PermissionRegex::default() }
+    pub(crate) fn new(pattern: &str, action: Arc<str>) -> Self {
+        // Nacos 3 calls the default namespace `public`. In the name of a resource, that namespace is empty.
+        let pattern = match pattern.strip_prefix("public") {
+            Some(rest) if rest.starts_with(':') => rest,
+            _ => pattern,
+        };
+        Permission { pattern: pattern.into(), action, regex: PermissionRegex::default() }
     }
 
-    /// The one namespace that its pattern can match. `None` if a star comes before the first colon.
+    /// Returns the only namespace that the pattern can match. `None` if that part of the pattern has a star.
     fn namespace(&self) -> Option<&str> {
-        Some(first_part(&self.resource)).filter(|part| !part.contains('*'))
+        let namespace = resource::namespace_part(&self.pattern);
+        if namespace.contains('*') { None } else { Some(namespace) }
+    }
+
+    fn sort_key(&self) -> (Option<&str>, &str, &str) {
+        (self.namespace(), &self.pattern, &self.action)
     }
 }
 
-/// The beginning of a resource or a pattern, up to its first colon.
-pub(crate) fn first_part(resource: &str) -> &str {
-    resource.split(':').next().unwrap_or_default()
-}
-
-/// Permissions, sorted by their namespace.
+/// The permissions of one role.
 #[derive(Clone)]
 pub(crate) struct Role {
+    /// The permissions with a star in their namespace come first. The others are sorted by namespace.
     permissions: Arc<[Permission]>,
-    /// The position of the first permission of each namespace.
-    starts: Arc<HashMap<Box<str>, usize>>,
+    /// The index of the first permission of each namespace.
+    first_index: Arc<HashMap<Box<str>, usize>>,
 }
 
 impl PartialEq for Role {
@@ -48,23 +55,30 @@ impl PartialEq for Role {
 
 impl Role {
     pub(crate) fn new(mut permissions: Vec<Permission>) -> Self {
-        permissions
-            .sort_by(|a, b| (a.namespace(), &a.resource, &a.action).cmp(&(b.namespace(), &b.resource, &b.action)));
-        let starts = permissions.iter().enumerate().rev().filter_map(|(at, it)| Some((it.namespace()?.into(), at)));
-        Role { starts: Arc::new(starts.collect()), permissions: permissions.into() }
+        permissions.sort_by(|left, right| left.sort_key().cmp(&right.sort_key()));
+        let mut first_index = HashMap::new();
+        for (index, permission) in permissions.iter().enumerate() {
+            if let Some(namespace) = permission.namespace() {
+                first_index.entry(namespace.into()).or_insert(index);
+            }
+        }
+        Role { permissions: permissions.into(), first_index: Arc::new(first_index) }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.permissions.is_empty()
     }
 
-    /// The permissions whose pattern can match this namespace; without one, all of them.
+    /// Returns the permissions whose pattern can match this namespace. Without a namespace, it returns all permissions.
     pub(crate) fn permissions_in<'a>(&'a self, namespace: Option<&'a str>) -> impl Iterator<Item = &'a Permission> {
-        let from = |start: usize, wanted: Option<&'a str>| {
-            self.permissions.iter().skip(start).take_while(move |it| namespace.is_none() || it.namespace() == wanted)
-        };
-        let start = namespace.and_then(|it| self.starts.get(it));
-        from(0, None).chain(start.map(|start| from(*start, namespace)).into_iter().flatten())
+        let wants_all = namespace.is_none();
+        let leading =
+            self.permissions.iter().take_while(move |permission| wants_all || permission.namespace().is_none());
+
+        let first_index = namespace.and_then(|namespace| self.first_index.get(namespace));
+        let from_first = self.permissions.iter().skip(first_index.copied().unwrap_or(self.permissions.len()));
+        let of_namespace = from_first.take_while(move |permission| permission.namespace() == namespace);
+        leading.chain(of_namespace)
     }
 }
 
@@ -76,7 +90,7 @@ mod tests {
     fn a_namespace_has_all_its_permissions_and_those_with_a_star() {
         let role =
             Role::new(["b:2", "a*:1", "c:1", "public:1", "b:1"].map(|it| Permission::new(it, "r".into())).into());
-        let found = |namespace| Vec::from_iter(role.permissions_in(namespace).map(|it| &*it.resource));
+        let found = |namespace| Vec::from_iter(role.permissions_in(namespace).map(|it| &*it.pattern));
         assert_eq!(found(Some("b")), ["a*:1", "b:1", "b:2"]);
         assert_eq!(found(Some("")), ["a*:1", ":1"]);
         assert_eq!(found(Some("bb")), ["a*:1"]);

@@ -1,10 +1,14 @@
-//! Logins and rights on a database of its own.
+//! Tests of logins and permissions, each with an embedded database of its own.
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::manage::UserChangeError;
+use futures::FutureExt as _;
+use tandem_common::budget::Asker;
 use tandem_database::sql;
 
+use super::manage::UserChangeError;
+use super::passwords::DEFAULT_HASH;
+use super::resource::Action;
 use super::*;
 
 const ASKER: Asker = Asker { address: IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), is_member: false };
@@ -28,7 +32,7 @@ fn token(token: &str) -> Credentials<'_> {
 }
 
 #[tokio::test]
-async fn the_default_password_counts_for_operators_only() {
+async fn the_default_password_is_accepted_only_from_operators() {
     let (_home, auth) = auth(|_| {}).await;
     let default = login(DEFAULT_USER, DEFAULT_USER);
     assert_eq!(auth.identify(default).await.unwrap_err(), Denied::UnknownUser);
@@ -39,7 +43,7 @@ async fn the_default_password_counts_for_operators_only() {
 }
 
 #[tokio::test]
-async fn the_operators_password_replaces_the_default_one_and_no_other() {
+async fn the_configured_first_password_replaces_only_the_default_password() {
     let (home, first) = auth(|settings| settings.auth.first_password = Some("first".to_owned())).await;
     while first.identify(login(DEFAULT_USER, "first")).await.is_err() {
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -89,7 +93,7 @@ async fn roles_are_listed_by_user_whenever_they_were_given() {
 const DEV: &str = "dev:G:config/a";
 
 /// A node with the users `ann` and `bob`, who may read the namespace `dev` by their role `staff`.
-async fn staffed() -> (tempfile::TempDir, Arc<Auth>) {
+async fn auth_with_staff() -> (tempfile::TempDir, Arc<Auth>) {
     let (home, auth) = auth(|_| {}).await;
     for user in ["ann", "bob"] {
         auth.add_user(user, DEFAULT_HASH, Some("staff")).await.unwrap();
@@ -113,8 +117,8 @@ async fn write_elsewhere(auth: &Auth, subjects: &[&str], statement: &'static str
 }
 
 #[tokio::test]
-async fn a_change_counts_when_it_returns_and_reads_no_other_user() {
-    let (_home, auth) = staffed().await;
+async fn a_write_takes_effect_before_it_returns_and_reloads_only_its_rows() {
+    let (_home, auth) = auth_with_staff().await;
     // No subject names this user, so only a read of all users finds it.
     write_elsewhere(&auth, &["user other"], "INSERT INTO users VALUES ('unseen', 'hash', TRUE)").await;
     assert_eq!(readers(&auth), "ann bob");
@@ -131,14 +135,14 @@ async fn a_change_counts_when_it_returns_and_reads_no_other_user() {
     assert!(auth.accounts.was_deleted("bob"));
     auth.delete_role("staff", None).await.unwrap();
     assert_eq!(readers(&auth), "");
-    auth.accounts.catch_up("ann").await;
+    auth.accounts.refresh_user("ann").await;
     assert!(auth.accounts.in_memory("unseen").is_none());
-    auth.accounts.catch_up("unseen").await;
+    auth.accounts.refresh_user("unseen").await;
     assert!(auth.accounts.in_memory("unseen").is_some());
 }
 
 #[tokio::test]
-async fn a_member_reads_the_subjects_of_the_log_and_everything_without_known_ones() {
+async fn a_logged_write_reloads_its_subjects_or_everything_if_they_are_unknown() {
     for (subjects, statement, left) in [
         (&["user ann"][..], "DELETE FROM users WHERE username <> 'nacos'", "bob"),
         (&["user ann"], "DELETE FROM roles WHERE role = 'staff'", "bob"),
@@ -147,15 +151,15 @@ async fn a_member_reads_the_subjects_of_the_log_and_everything_without_known_one
         (&[], "DELETE FROM users WHERE username <> 'nacos'", ""),
         (&["group staff"], "DELETE FROM roles WHERE role = 'staff'", ""),
     ] {
-        let (_home, auth) = staffed().await;
+        let (_home, auth) = auth_with_staff().await;
         write_elsewhere(&auth, subjects, statement).await;
         assert_eq!(readers(&auth), left, "{subjects:?} {statement}");
     }
 }
 
 #[tokio::test]
-async fn a_change_outlives_the_request_that_began_to_read_it() {
-    let (_home, auth) = staffed().await;
+async fn a_cancelled_reload_does_not_lose_a_change() {
+    let (_home, auth) = auth_with_staff().await;
     auth.database
         .write_about(vec!["user ann".into()], vec![sql("DELETE FROM users WHERE username = 'ann'")])
         .await

@@ -223,7 +223,7 @@ impl From<InvalidChange> for Failure {
                 "没有用户拥有该角色，请先为用户绑定。",
             )
             .about(&role),
-            InvalidChange::AdminStays(name) => {
+            InvalidChange::CannotDeleteAdmin(name) => {
                 Failure::invalid("An administrator cannot be deleted.", "不能删除管理员。").about(&name)
             }
             InvalidChange::ReservedRole => {
@@ -239,11 +239,11 @@ impl From<InvalidChange> for Failure {
                 "This password is publicly known. Choose another password.",
                 "这是众所周知的默认密码，请换一个。",
             ),
-            InvalidChange::Stranger(_) => Failure::invalid(
+            InvalidChange::NotAnOperator(_) => Failure::invalid(
                 "Set the first password from the host of a member, or with tandem.auth.password.",
                 "请在集群成员所在主机上设置初始密码，或使用 tandem.auth.password。",
             ),
-            InvalidChange::Unfit(cause) => Failure::unfit(cause),
+            InvalidChange::InvalidValue(cause) => Failure::unfit(cause),
         }
     }
 }
@@ -260,7 +260,7 @@ impl From<UserChangeError> for Failure {
 impl From<Denied> for Failure {
     fn from(denied: Denied) -> Self {
         match denied {
-            Denied::Failed(cause) => Failure::unavailable(cause),
+            Denied::TooManyAttempts | Denied::Failed(_) => Failure::unavailable(denied.to_string()),
             Denied::UnknownUser => Failure::new(403, "The user name or the password is wrong.", "用户名或密码错误。"),
             Denied::TokenInvalid | Denied::TokenExpired => Failure::new(403, "Log in to continue.", "请登录后继续。"),
             Denied::NotAllowed | Denied::NoResource => {

@@ -95,7 +95,7 @@ impl From<Rejection> for ApiError {
 
 impl From<Denied> for ApiError {
     fn from(denied: Denied) -> Self {
-        let status = if matches!(denied, Denied::Failed(_)) { 500 } else { 403 };
+        let status = if denied.is_undecided() { 500 } else { 403 };
         ApiError { status, causes: vec![denied.to_string()] }
     }
 }

@@ -72,8 +72,8 @@ pub(crate) async fn filter(node: &Node, route: &Route, request: &mut Request) ->
         return Err(refusal(403, &why, route, request));
     }
     check(node, route, request).await.map_err(|denied| match denied {
-        Denied::Failed(why) => refusal(500, &format!("Server failed,{why}"), route, request),
-        denied => refusal(403, &denied.to_string(), route, request),
+        Denied::TooManyAttempts | Denied::Failed(_) => refusal(500, &format!("Server failed,{denied}"), route, request),
+        _ => refusal(403, &denied.to_string(), route, request),
     })
 }
 

@@ -1,7 +1,6 @@
 //! Login, the first password, and a user's own password.
 
 use minijinja::context;
-use tandem_auth::passwords::TOO_MANY_GUESSES;
 use tandem_auth::{Credentials, DEFAULT_USER, Denied, User};
 use tandem_common::telemetry::alarm::Alarm;
 
@@ -61,7 +60,7 @@ pub(crate) async fn identify(visit: &mut Visit<'_>) -> Result<Option<(String, i6
         }
     }
     let user = match auth.identify(credentials(visit, None, Some((name, visit.raw("login_password"))))).await {
-        Err(Denied::Failed(why)) if why == TOO_MANY_GUESSES => {
+        Err(Denied::TooManyAttempts) => {
             return Err(Failure::new(
                 429,
                 "Too many wrong passwords. Try again later.",
@@ -86,7 +85,7 @@ async fn repeater_of_own_password(visit: &Visit<'_>) -> Option<User> {
 /// A new password ends the login in which it was set. Returns the token of the next one, and its seconds.
 pub(crate) async fn after_own_password(visit: &Visit<'_>) -> Option<(String, i64)> {
     let (auth, user, password) = (visit.host.auth().ok()?, visit.user.as_ref()?, visit.given("password")?);
-    if auth.renewed(user).is_some() {
+    if auth.refreshed_user(user).is_some() {
         return None;
     }
     Some(auth.session(&auth.identify(credentials(visit, None, Some((&user.name, password)))).await.ok()?))

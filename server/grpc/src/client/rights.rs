@@ -52,7 +52,7 @@ impl Client {
     /// The user of the latest token, unless that rests on the default password.
     pub(crate) fn own_login(&self) -> Option<String> {
         let Rights { user, unchecked, .. } = &self.state.lock().rights;
-        let user = user.clone().or_else(|| self.node.auth().ok()?.holder_of(unchecked.as_ref()?))?;
+        let user = user.clone().or_else(|| self.node.auth().ok()?.user_of_token(unchecked.as_ref()?))?;
         (!user.has_default_password()).then_some(user.name)
     }
 
@@ -61,7 +61,9 @@ impl Client {
         let mut state = self.state.lock();
         let (Some(about), Ok(auth)) = (state.about.clone(), self.node.auth()) else { return };
         let Rights { user: former, unchecked, .. } = &state.rights;
-        let user = former.as_ref().map_or_else(|| auth.holder_of(unchecked.as_ref()?), |former| auth.renewed(former));
+        let user = former
+            .as_ref()
+            .map_or_else(|| auth.user_of_token(unchecked.as_ref()?), |former| auth.refreshed_user(former));
         let (name, is_open) = (former.as_ref().or(user.as_ref()).map(|it| it.name.clone()), !self.node.needs_login());
         let requester = match (is_open, self.node.needs_operator_login()) {
             (true, false) => Some(Requester::Trusted),

@@ -149,7 +149,7 @@ impl From<Rejection> for Refusal {
 
 impl From<Denied> for Refusal {
     fn from(denied: Denied) -> Self {
-        let code = if matches!(denied, Denied::Failed(_)) { SERVER_ERROR } else { NO_RIGHT };
+        let code = if denied.is_undecided() { SERVER_ERROR } else { NO_RIGHT };
         Refusal::answer(code, denied.to_string())
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 use tandem_auth::manage::NameFilter;
-use tandem_auth::passwords::{self, TOO_MANY_GUESSES};
+use tandem_auth::passwords;
 use tandem_auth::resource::Action;
 use tandem_auth::{DEFAULT_USER, Denied};
 use tandem_common::budget::Asker;
@@ -88,7 +88,7 @@ pub(crate) async fn log_in(call: AccountCall<'_>) -> Outcome<Login> {
     }
     let user = match call.services.user_of_login(call.request).await {
         Ok(user) => user,
-        Err(Denied::Failed(why)) if why == TOO_MANY_GUESSES => return Ok(Login::Refused { status: 429, why }),
+        Err(denied @ Denied::TooManyAttempts) => return Ok(Login::Refused { status: 429, why: denied.to_string() }),
         Err(Denied::Failed(why)) => return Err(Failure::Unwrapped(ApiError::internal(why))),
         Err(denied) => return Ok(Login::Refused { status: 403, why: denied.to_string() }),
     };
