@@ -205,11 +205,15 @@ impl Parameters {
             ("trust", Required),
             ("verify_full", VerifyHost),
         ];
+        let store = self.file("trustCertificateKeyStoreUrl", "trustCertificateKeyStorePassword")?;
+        let issuers = store.or(self.file("serverSslCert", "")?);
         // As in Connector/J, the older switches count only without `sslMode`.
         let older = match (self.switch("useSSL")?, self.switch("verifyServerCertificate")?, self.switch("requireSSL")?)
         {
             (Some(false), ..) => Disabled,
             (_, Some(true), _) => VerifyIssuer,
+            // Connector/J would ignore the CA here, although its only use is to verify the server.
+            (_, None, _) if issuers.is_some() => VerifyIssuer,
             (_, _, Some(true)) => Required,
             _ => Preferred,
         };
@@ -220,11 +224,10 @@ impl Parameters {
                 "its TLS versions must include TLSv1.2, because this node offers TLSv1.2 and TLSv1.3".to_owned()
             );
         }
-        let store = self.file("trustCertificateKeyStoreUrl", "trustCertificateKeyStorePassword")?;
         let identity = self.file("clientCertificateKeyStoreUrl", "clientCertificateKeyStorePassword")?;
         Ok(DatabaseTls {
             mode,
-            issuers: store.or(self.file("serverSslCert", "")?),
+            issuers,
             identity: identity.map(|certificates| Identity { certificates, key: None, alias: None }),
         })
     }
@@ -250,9 +253,12 @@ impl Parameters {
         if stated.is_none() && older == Preferred {
             self.refuse_demands_of_mysql()?;
         }
+        let issuers = self.file("sslrootcert", "")?;
+        // The Java driver would ignore the CA without a mode, although its only use is to verify the server.
+        let implied = if issuers.is_some() { VerifyHost } else { older };
         Ok(DatabaseTls {
-            mode: stated.unwrap_or(older),
-            issuers: self.file("sslrootcert", "")?,
+            mode: stated.unwrap_or(implied),
+            issuers,
             identity: certificates.or(key.clone()).map(|certificates| Identity { certificates, key, alias: None }),
         })
     }
@@ -334,6 +340,22 @@ mod tests {
             ("postgresql://h/d?useSSL=true&verifyServerCertificate=false", Preferred),
             ("postgresql://h/d?requireSSL=true&sslmode=require", Required),
             ("postgresql://h/d?sslMode=DISABLED", Disabled),
+        ] {
+            assert_eq!(server(&format!("jdbc:{url}")).unwrap().tls.mode, mode, "{url}");
+        }
+    }
+
+    #[test]
+    fn a_ca_turns_verification_on_unless_the_url_chooses_a_mode() {
+        use TlsMode::*;
+        for (url, mode) in [
+            ("mysql://h/d?trustCertificateKeyStoreUrl=file:/ca.pem", VerifyIssuer),
+            ("mysql://h/d?requireSSL=true&serverSslCert=/ca.pem", VerifyIssuer),
+            ("mysql://h/d?verifyServerCertificate=false&serverSslCert=/ca.pem", Preferred),
+            ("mysql://h/d?useSSL=false&serverSslCert=/ca.pem", Disabled),
+            ("mysql://h/d?sslMode=REQUIRED&serverSslCert=/ca.pem", Required),
+            ("postgresql://h/d?sslrootcert=/ca.pem", VerifyHost),
+            ("postgresql://h/d?sslmode=require&sslrootcert=/ca.pem", Required),
         ] {
             assert_eq!(server(&format!("jdbc:{url}")).unwrap().tls.mode, mode, "{url}");
         }

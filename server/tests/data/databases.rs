@@ -243,6 +243,8 @@ fn tls_to_mysql_follows_the_url() {
         ("127.0.0.1", "useSSL=false".to_owned(), false, "Access denied"),
         ("127.0.0.1", format!("sslMode=VERIFY_CA&{trusted}"), true, "with TLS"),
         ("127.0.0.1", format!("sslMode=VERIFY_CA&{stranger}"), false, "requires TLS"),
+        ("127.0.0.1", trusted.clone(), true, "with TLS"),
+        ("127.0.0.1", stranger.clone(), false, "requires TLS"),
         ("127.0.0.1", "verifyServerCertificate=true".to_owned(), false, "requires TLS"),
         ("localhost", format!("sslMode=VERIFY_IDENTITY&{trusted}"), true, "with TLS"),
         ("127.1", format!("sslMode=VERIFY_IDENTITY&{trusted}"), false, "requires TLS"),
@@ -266,6 +268,8 @@ fn tls_to_postgresql_follows_the_url() {
         ("sslmode=disable".to_owned(), false),
         (root("certificate.pem"), true),
         (root("client-certificate.pem"), false),
+        (format!("sslrootcert={}", key_file("certificate.pem")), true),
+        (format!("sslrootcert={}", key_file("client-certificate.pem")), false),
     ] {
         let found = check(&format!("postgresql://localhost:{}/postgres?{parameters}", server.port));
         assert_eq!(found.0, is_used, "{parameters}: {}", found.1);
