@@ -188,7 +188,7 @@ fn history_is_bounded_by_count_and_the_disk_is_measured() {
 
 #[test]
 fn the_manual_and_the_alert_rules_name_series_that_a_node_has() {
-    let [node, _others @ ..] = &cluster_with(&[]);
+    let [node, _others @ ..] = &cluster();
     (0..9).for_each(|number| anybody(node).register("", &format!("s{number}"), "10.0.0.1", json!({})));
     let series = regex::Regex::new(r#"[`( ](tandem_[a-z_]+(\{name="\w+"\})?)"#).unwrap();
     for path in ["docs/monitor.md", "deploy/prometheus/alerts.yml"] {

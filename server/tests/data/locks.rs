@@ -10,7 +10,7 @@ use tandem_test_support::mariadb::MariaDb;
 use super::clients::{Api, PASSWORD, Sdk, closed_node};
 use super::finish::until_finished;
 use super::moving::on_mysql;
-use super::node::{KEY, Node, cluster, cluster_with, standalone_with, start_cluster};
+use super::node::{KEY, Node, cluster, standalone_with, start_cluster};
 
 const LONG_MS: i64 = 1_000_000;
 

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{LONG_MS, acquire, ask, depth, owned, release, served_sdk};
 use crate::clients::{Api, PASSWORD, Sdk, closed_node};
-use crate::node::{Node, cluster, cluster_with, standalone, standalone_with};
+use crate::node::{Node, cluster, standalone};
 
 #[test]
 fn a_new_connection_releases_a_lock_only_after_that_of_its_holder_has_ended() {
