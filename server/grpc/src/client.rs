@@ -40,15 +40,15 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{debug, info, warn};
 
-use super::outbox::{Outbox, Subject};
-use super::patterns::{Pattern, Patterns};
-use super::turns::Turns;
-use super::waiters::Waiters;
+use super::fair_scheduler::AddressScheduler;
+use super::lock_waiters::LockWaiters;
+use super::outbox::{Outbox, PushSubject};
+use super::watch_patterns::{WatchPattern, WatchPatterns};
 
 static TOO_MANY_LABELS: Seldom = Seldom::every(Duration::from_secs(60));
 
 /// How long a client usually takes at most to move to another node. A node that stops keeps its connections for longer.
-const USUAL_MOVE: Duration = Duration::from_millis(1500);
+const RECONNECT_TIME: Duration = Duration::from_millis(1500);
 
 /// A client, from the start of its TCP connection.
 #[derive(Debug)]
@@ -57,9 +57,9 @@ pub(crate) struct Client {
     /// Its ephemeral instances.
     pub(crate) session: Arc<Session>,
     /// The patterns that the clients of this node watch.
-    pub(crate) patterns: Arc<Patterns>,
+    pub(crate) patterns: Arc<WatchPatterns>,
     /// The clients of this node that wait for locks.
-    pub(crate) waiters: Arc<Waiters>,
+    pub(crate) waiters: Arc<LockWaiters>,
     /// The official `connectionId`: time, address and port.
     pub(crate) id: SmolStr,
     peer: SocketAddr,
@@ -67,23 +67,23 @@ pub(crate) struct Client {
     /// As it shares in the limits of the node.
     pub(crate) asker: Asker,
     /// Shared by all clients with this address.
-    pub(crate) turns: Arc<Turns>,
+    pub(crate) scheduler: Arc<AddressScheduler>,
     /// Messages to the client.
     pub(crate) outbox: Arc<Outbox>,
     /// Whether it has ever waited for a lock.
-    pub(crate) has_waited: AtomicBool,
+    pub(crate) has_waited_for_lock: AtomicBool,
     /// When it was last asked to connect to another node.
-    asked_to_move: Mutex<Option<Instant>>,
-    state: Mutex<State>,
+    reconnect_requested_at: Mutex<Option<Instant>>,
+    state: Mutex<ClientState>,
     /// Notified when the set-up has been handled.
     set_up: Notify,
-    hung_up: CancellationToken,
+    disconnected: CancellationToken,
 }
 
 #[derive(Debug)]
-struct State {
+struct ClientState {
     /// What the client says about itself. `None` until it has set up its connection.
-    about: Option<Arc<About>>,
+    info: Option<Arc<ClientInfo>>,
     /// Whether the client has opened the stream, which begins with its set-up.
     has_stream: bool,
     last_heard: Instant,
@@ -91,16 +91,16 @@ struct State {
     asked: Option<Instant>,
     /// The clusters of each subscription, and the task of the push that follows it.
     subscriptions: HashMap<ServiceId, (String, Option<AbortOnDropHandle<()>>)>,
-    listeners: HashMap<ConfigKey, Listener>,
-    watches: HashMap<Pattern, AbortOnDropHandle<()>>,
-    rights: rights::Rights,
-    awaited_metrics: metrics::Awaited,
+    listeners: HashMap<ConfigKey, ConfigListener>,
+    watches: HashMap<WatchPattern, AbortOnDropHandle<()>>,
+    rights: rights::LoginState,
+    awaited_metrics: metrics::PendingMetricsRequests,
     has_ended: bool,
 }
 
 /// The client's interest in one configuration.
 #[derive(Debug)]
-struct Listener {
+struct ConfigListener {
     /// The number of its poll.
     poll: u64,
     /// Tells the client of changes.
@@ -109,7 +109,7 @@ struct Listener {
 
 /// What a client says about itself.
 #[derive(Debug, Default)]
-pub(crate) struct About {
+pub(crate) struct ClientInfo {
     /// Language and version, such as `Nacos-Java-Client:v2.3.2`.
     pub(crate) version: String,
     /// The name of its application.
@@ -127,13 +127,13 @@ const APP_NAME: &str = "AppName";
 const OF_APP: &str = "app_";
 
 #[derive(Debug, Default)]
-struct Setup {
+struct SetupRequest {
     version: Option<String>,
     labels: IndexMap<String, String>,
     abilities: Option<IgnoredAny>,
 }
 
-bean!(Setup = Setup::default();
+bean!(SetupRequest = SetupRequest::default();
     "clientVersion" => version, "labels" => labels, "abilityTable" => abilities);
 
 #[derive(Debug, Default)]
@@ -150,22 +150,22 @@ const FAILED: i32 = 500;
 impl Client {
     pub(crate) fn new(
         node: Arc<Node>,
-        patterns: Arc<Patterns>,
-        waiters: Arc<Waiters>,
-        turns: Arc<Turns>,
+        patterns: Arc<WatchPatterns>,
+        waiters: Arc<LockWaiters>,
+        scheduler: Arc<AddressScheduler>,
         peer: SocketAddr,
     ) -> Arc<Self> {
         let asker = node.asker(peer.ip());
         let outbox = Outbox::new(asker, &node);
-        let state = State {
-            about: None,
+        let state = ClientState {
+            info: None,
             has_stream: false,
             last_heard: Instant::now(),
             asked: None,
             subscriptions: HashMap::new(),
             listeners: HashMap::new(),
             watches: HashMap::new(),
-            rights: rights::Rights::default(),
+            rights: rights::LoginState::default(),
             awaited_metrics: Vec::new(),
             has_ended: false,
         };
@@ -180,13 +180,13 @@ impl Client {
             peer,
             connected: Instant::now(),
             asker,
-            turns,
+            scheduler,
             outbox,
-            has_waited: AtomicBool::new(false),
-            asked_to_move: Mutex::default(),
+            has_waited_for_lock: AtomicBool::new(false),
+            reconnect_requested_at: Mutex::default(),
             state: Mutex::new(state),
             set_up: Notify::new(),
-            hung_up: CancellationToken::new(),
+            disconnected: CancellationToken::new(),
         })
     }
 
@@ -196,13 +196,14 @@ impl Client {
         if received.kind == "ClientDetectionResponse" {
             self.session.answered();
         } else if received.kind == metrics::RESPONSE {
-            self.told_metrics(&received.json);
+            self.handle_metrics_response(&received.json);
         }
         if received.kind != "ConnectionSetupRequest" {
             // Not every client sends an answer that can be read, and it is heard in any case.
             let acknowledged = jackson::read_bytes::<Acknowledgement>(&received.json).unwrap_or_default();
             if let Some(number) = acknowledged.request_id {
-                self.outbox.replied(&number, received.kind == "ErrorResponse" || acknowledged.result_code == FAILED);
+                self.outbox
+                    .handle_reply(&number, received.kind == "ErrorResponse" || acknowledged.result_code == FAILED);
             }
             return;
         }
@@ -210,7 +211,7 @@ impl Client {
             self.reset(None);
             return;
         }
-        let setup: Setup = jackson::read_bytes(&received.json).unwrap_or_default();
+        let setup: SetupRequest = jackson::read_bytes(&received.json).unwrap_or_default();
         let label_bytes = self.node.settings.limits.label_bytes;
         let label = |text: Option<String>| truncated(&text.unwrap_or_default(), label_bytes).to_owned();
         let named = setup.labels.iter().filter_map(|(key, value)| {
@@ -220,16 +221,16 @@ impl Client {
         if !has_all && TOO_MANY_LABELS.is_due() {
             warn!(client = %self.id, "a client has more than {LABELS_BYTES_MAX} bytes of labels; the rest is ignored");
         }
-        let about = About {
+        let info = ClientInfo {
             version: label(setup.version),
             app: label(setup.labels.get(APP_NAME).cloned()),
             labels,
             is_for_configs: setup.labels.get("module").is_some_and(|module| module == "config"),
             address: client_address(self.peer.ip(), &received.client_ip),
         };
-        debug!(client = %self.id, version = about.version, app = about.app, "a client is connected");
+        debug!(client = %self.id, version = info.version, app = info.app, "a client is connected");
         // The first set-up counts, as at official nodes. Subscriptions are found by its version when they end.
-        self.state.lock().about.get_or_insert(Arc::new(about));
+        self.state.lock().info.get_or_insert(Arc::new(info));
         self.set_up.notify_waiters();
         if setup.abilities.is_some() {
             let of_ai = match self.node.ai_state() {
@@ -247,8 +248,8 @@ impl Client {
     }
 
     /// What the client says about itself. `None` before its set-up.
-    pub(crate) fn about(&self) -> Option<Arc<About>> {
-        self.state.lock().about.clone()
+    pub(crate) fn info(&self) -> Option<Arc<ClientInfo>> {
+        self.state.lock().info.clone()
     }
 
     /// Notes that the client has opened its stream.
@@ -256,15 +257,15 @@ impl Client {
         self.state.lock().has_stream = true;
     }
 
-    /// As [`Client::about`], but waits a moment for a set-up that is under way. Clients without ability negotiation send
+    /// As [`Client::info`], but waits a moment for a set-up that is under way. Clients without ability negotiation send
     /// requests 100 ms after their set-up, and a busy node may handle a request first.
-    pub(crate) async fn about_after_set_up(&self) -> Option<Arc<About>> {
+    pub(crate) async fn info_after_set_up(&self) -> Option<Arc<ClientInfo>> {
         // Created before the check, so that no notification is missed.
         let set_up = self.set_up.notified();
-        if self.about().is_none() && self.state.lock().has_stream {
+        if self.info().is_none() && self.state.lock().has_stream {
             let _ = timeout(self.node.settings.limits.patience, set_up).await;
         }
-        self.about()
+        self.info()
     }
 
     /// Notes that the client is alive.
@@ -299,55 +300,55 @@ impl Client {
         }
         const KIND: &str = "ConnectResetRequest";
         self.session.send_away();
-        *self.asked_to_move.lock() = Some(Instant::now());
+        *self.reconnect_requested_at.lock() = Some(Instant::now());
         self.waiters.wake_all_of(self);
         let (server_ip, server_port) = to.map(|(host, port)| (host, port.to_string())).unzip();
-        self.outbox.request(Subject::Connection(KIND), KIND, &Reset { server_ip, server_port, module: "internal" });
+        self.outbox.request(PushSubject::Connection(KIND), KIND, &Reset { server_ip, server_port, module: "internal" });
     }
 
     /// Holds a response back while the client moves to another node. An SDK repeats a request there that got no response here.
-    pub(crate) async fn let_move(&self) {
-        let asked = *self.asked_to_move.lock();
+    pub(crate) async fn wait_for_reconnect(&self) {
+        let asked = *self.reconnect_requested_at.lock();
         if let Some(asked) = asked {
-            sleep_until(asked + USUAL_MOVE).await;
+            sleep_until(asked + RECONNECT_TIME).await;
         }
     }
 
     /// The connection as operators see it. `None` before its set-up.
-    pub(crate) fn described(&self) -> Option<Connection> {
-        let (about, silence) = (self.about()?, self.silence().0.elapsed());
+    pub(crate) fn describe(&self) -> Option<Connection> {
+        let (info, silence) = (self.info()?, self.silence().0.elapsed());
         Some(Connection {
             id: self.id.to_string(),
             peer: self.peer,
-            address: about.address.clone(),
-            version: about.version.clone(),
-            app: about.app.clone(),
+            address: info.address.clone(),
+            version: info.version.clone(),
+            app: info.app.clone(),
             last_heard_ms: now_ms() - i64::try_from(silence.as_millis()).unwrap_or(0),
         })
     }
 
     /// Closes the connection, and logs why. Anybody can open one without a set-up, so those get no line by default.
-    pub(crate) fn hang_up(&self, why: &str) {
-        match self.about() {
-            Some(about) => info!(client = %self.id, app = about.app, "a client is disconnected: {why}"),
+    pub(crate) fn disconnect(&self, why: &str) {
+        match self.info() {
+            Some(info) => info!(client = %self.id, app = info.app, "a client is disconnected: {why}"),
             None => debug!(client = %self.id, "a connection is closed: {why}"),
         }
-        self.hung_up.cancel();
+        self.disconnected.cancel();
     }
 
     /// Completes when the connection has to be closed.
-    pub(crate) async fn hung_up(&self) {
-        self.hung_up.cancelled().await;
+    pub(crate) async fn disconnected(&self) {
+        self.disconnected.cancelled().await;
     }
 
     /// Subscribes to a service. Returns false if there is no memory left for further subscribers.
-    pub(crate) fn subscribe(&self, about: &About, id: &ServiceId, clusters: &str) -> bool {
+    pub(crate) fn subscribe(&self, info: &ClientInfo, id: &ServiceId, clusters: &str) -> bool {
         let mut state = self.state.lock();
         if state.has_ended {
             return true;
         }
         if state.subscriptions.get(id).is_some_and(|(known, _)| known != clusters) {
-            self.leave(&mut state, about, id);
+            self.leave(&mut state, info, id);
         }
         let subscriber = Subscriber {
             service: id.clone(),
@@ -356,8 +357,8 @@ impl Client {
             connection: Some(Arc::clone(&self.outbox) as _),
             by_name: false,
             asked_from: self.peer.ip(),
-            agent: about.version.clone(),
-            app: about.app.clone(),
+            agent: info.version.clone(),
+            app: info.app.clone(),
             last_asked: FOR_EVER,
         };
         let is_subscribed = self.node.subscribers.subscribe(subscriber);
@@ -369,14 +370,14 @@ impl Client {
     }
 
     /// Ends a subscription.
-    pub(crate) fn unsubscribe(&self, about: &About, id: &ServiceId) {
-        self.leave(&mut self.state.lock(), about, id);
+    pub(crate) fn unsubscribe(&self, info: &ClientInfo, id: &ServiceId) {
+        self.leave(&mut self.state.lock(), info, id);
     }
 
-    fn leave(&self, state: &mut State, about: &About, id: &ServiceId) {
+    fn leave(&self, state: &mut ClientState, info: &ClientInfo, id: &ServiceId) {
         if let Some((clusters, _)) = state.subscriptions.remove(id) {
-            self.node.subscribers.unsubscribe(id, &clusters, self.peer, &about.version);
-            self.outbox.forget(&Subject::Service(id.clone()));
+            self.node.subscribers.unsubscribe(id, &clusters, self.peer, &info.version);
+            self.outbox.forget(&PushSubject::Service(id.clone()));
         }
     }
 
@@ -396,20 +397,20 @@ impl Client {
     pub(crate) fn listen(&self, key: ConfigKey, poll: u64, task: AbortOnDropHandle<()>) {
         let mut state = self.state.lock();
         if !state.has_ended {
-            state.listeners.insert(key, Listener { poll, _task: task });
+            state.listeners.insert(key, ConfigListener { poll, _task: task });
         }
     }
 
     /// The number of the poll by which the client listens to a configuration.
-    pub(crate) fn poll_for(&self, key: &ConfigKey) -> Option<u64> {
+    pub(crate) fn listener_poll_id(&self, key: &ConfigKey) -> Option<u64> {
         self.state.lock().listeners.get(key).map(|listener| listener.poll)
     }
 
     /// Adds this client to the figures of all, once it is set up.
-    pub(crate) fn add_to(&self, figures: &mut tandem_common::telemetry::metrics::GrpcClients) {
+    pub(crate) fn add_to_metrics(&self, figures: &mut tandem_common::telemetry::metrics::GrpcClients) {
         let state = self.state.lock();
         let own = [state.subscriptions.len(), state.listeners.len(), state.watches.len()];
-        figures.connections += usize::from(state.about.is_some());
+        figures.connections += usize::from(state.info.is_some());
         figures.listening += usize::from(!state.listeners.is_empty());
         drop(state);
         figures.subscriptions.iter_mut().zip(own).for_each(|(all, own)| *all += own);
@@ -421,11 +422,11 @@ impl Client {
     /// Ends the wait for changes of a configuration.
     pub(crate) fn ignore(&self, key: &ConfigKey) {
         self.state.lock().listeners.remove(key);
-        self.outbox.forget(&Subject::Config(key.clone()));
+        self.outbox.forget(&PushSubject::Config(key.clone()));
     }
 
     /// Keeps a task that tells the client of the names that match a pattern, in place of an earlier one. `None` ends it.
-    pub(crate) fn watch(&self, pattern: Pattern, watcher: Option<AbortOnDropHandle<()>>) {
+    pub(crate) fn watch(&self, pattern: WatchPattern, watcher: Option<AbortOnDropHandle<()>>) {
         let mut state = self.state.lock();
         match watcher.filter(|_| !state.has_ended) {
             Some(watcher) => state.watches.insert(pattern, watcher),
@@ -434,7 +435,7 @@ impl Client {
     }
 
     /// The number of patterns that the client watches besides this one.
-    pub(crate) fn other_watches(&self, pattern: &Pattern) -> usize {
+    pub(crate) fn count_other_watches(&self, pattern: &WatchPattern) -> usize {
         self.state.lock().watches.keys().filter(|known| *known != pattern).count()
     }
 
@@ -446,9 +447,9 @@ impl Client {
             state.has_ended = true;
             state.listeners.clear();
             state.watches.clear();
-            let about = state.about.clone().unwrap_or_default();
+            let info = state.info.clone().unwrap_or_default();
             for id in state.subscriptions.keys().cloned().collect::<Vec<_>>() {
-                self.leave(&mut state, &about, &id);
+                self.leave(&mut state, &info, &id);
             }
         }
         // A client also moves when a node that sheds has refused its request.

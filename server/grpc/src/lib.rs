@@ -3,27 +3,27 @@
 //!
 //! # Layout
 //! - [`server`]: the port; each TCP connection is one client
-//! - `intake`, `outlet`: read a connection in portions; send its frames together
+//! - `read_limit`, `write_buffer`: read a connection in portions; send its frames together
 //! - `calls`: limits the memory of open calls
-//! - `turns`: shares the processors between the addresses of clients
+//! - `scheduler`: shares the processors between the addresses of clients
 //! - `client`: the state of a connected client, and what ends with it
 //! - `requests`: what clients ask, one file per subject
 //! - `conversation`, `outbox`: what the node tells clients, and their acknowledgements
 //! - `patterns`: the names that fuzzy watches match; `waiters`: the clients that wait for locks
 //! - `silence`: finds clients that are gone
 
-mod calls;
+mod call_limits;
 mod client;
-mod conversation;
-mod intake;
+mod connected_clients;
+mod fair_scheduler;
+mod lock_waiters;
 mod outbox;
-mod outlet;
-mod patterns;
+mod push_stream;
+mod read_limit;
 mod requests;
 pub mod server;
-mod silence;
-mod turns;
-mod waiters;
+mod watch_patterns;
+mod write_buffer;
 
 /// Reads these bytes as an envelope, and as the JSON of every request.
 #[cfg(any(feature = "fuzz", fuzzing))]

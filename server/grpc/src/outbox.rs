@@ -39,11 +39,11 @@ pub(crate) const ACK_TIMEOUT: Duration = Duration::from_secs(5);
 const HOLD: Duration = Duration::from_millis(500);
 
 /// The type of a message with the instances of a service.
-const LIST: &str = "NotifySubscriberRequest";
+const LIST_REQUEST: &str = "NotifySubscriberRequest";
 
 /// What a message is about. Only the latest message of each subject is sent.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) enum Subject {
+pub(crate) enum PushSubject {
     /// The instances of a service.
     Service(ServiceId),
     /// A changed configuration.
@@ -64,15 +64,15 @@ pub(crate) struct Outbox {
     count: Arc<PushCount>,
     stamps: Arc<Stamps>,
     longest_pause: Duration,
-    messages: Mutex<Messages>,
+    messages: Mutex<OutboxState>,
 }
 
 #[derive(Debug, Default)]
-struct Messages {
-    waiting: IndexMap<Subject, Message>,
-    unacknowledged: HashMap<Subject, Sent>,
+struct OutboxState {
+    waiting: IndexMap<PushSubject, QueuedPush>,
+    unacknowledged: HashMap<PushSubject, SentPush>,
     /// Subjects whose last message the client may not have taken.
-    untaken: IndexSet<Subject>,
+    to_repeat: IndexSet<PushSubject>,
     /// The last list of each subscription.
     lists: HashMap<ServiceId, LastList>,
     held_until: Option<Instant>,
@@ -88,7 +88,7 @@ struct Messages {
 }
 
 #[derive(Debug)]
-struct Message {
+struct QueuedPush {
     bytes: Bytes,
     /// The number in the acknowledgement; `None` if there is none.
     number: Option<u64>,
@@ -97,30 +97,30 @@ struct Message {
     since: Instant,
 }
 
-impl Message {
+impl QueuedPush {
     fn new(bytes: Bytes, number: Option<u64>, is_repeated: bool) -> Self {
-        Message { bytes, number, is_repeated, since: Instant::now() }
+        QueuedPush { bytes, number, is_repeated, since: Instant::now() }
     }
 }
 
 #[derive(Debug)]
-struct Sent {
+struct SentPush {
     number: u64,
     at: Instant,
     is_repeated: bool,
 }
 
-impl Messages {
+impl OutboxState {
     fn next_number(&mut self) -> u64 {
         self.number += 1;
         self.number
     }
 
-    fn put(&mut self, subject: Subject, mut message: Message) {
+    fn put(&mut self, subject: PushSubject, mut message: QueuedPush) {
         if self.is_closed {
             return;
         }
-        if let Subject::Service(service) = &subject {
+        if let PushSubject::Service(service) = &subject {
             self.postponed.swap_remove(service);
         }
         message.since = self.waiting.get(&subject).map_or(message.since, |replaced| replaced.since);
@@ -138,22 +138,25 @@ impl Messages {
         if !message.has_room {
             return self.postpone(service, message.bytes.len());
         }
-        self.put(Subject::Service(service.clone()), Message::new(message.bytes.clone(), Some(message.number), false));
+        self.put(
+            PushSubject::Service(service.clone()),
+            QueuedPush::new(message.bytes.clone(), Some(message.number), false),
+        );
     }
 
     /// Notes that the client is sent this list of a service.
     fn note_list(&mut self, service: &ServiceId, list: Fingerprint) {
         let Some(last) = self.lists.get_mut(service) else { return };
         if !last.replace(list) {
-            self.untaken.insert(Subject::Service(service.clone()));
-        } else if !self.untaken.is_empty() {
-            self.untaken.swap_remove(&Subject::Service(service.clone()));
+            self.to_repeat.insert(PushSubject::Service(service.clone()));
+        } else if !self.to_repeat.is_empty() {
+            self.to_repeat.swap_remove(&PushSubject::Service(service.clone()));
         }
     }
 
     /// The time before which a waiting message is not sent.
-    fn not_before(&self, subject: &Subject, message: &Message, longest_pause: Duration) -> Option<Instant> {
-        if self.is_closed || !matches!(subject, Subject::Service(_)) {
+    fn not_before(&self, subject: &PushSubject, message: &QueuedPush, longest_pause: Duration) -> Option<Instant> {
+        if self.is_closed || !matches!(subject, PushSubject::Service(_)) {
             return None;
         }
         let held = self.held_until.map(|until| until.min(message.since + 2 * HOLD));
@@ -162,7 +165,7 @@ impl Messages {
     }
 
     fn postpone(&mut self, service: &ServiceId, bytes: usize) {
-        self.waiting.shift_remove(&Subject::Service(service.clone()));
+        self.waiting.shift_remove(&PushSubject::Service(service.clone()));
         self.postponed.insert(service.clone(), bytes);
         if let Some(last) = self.lists.get_mut(service) {
             last.forget(0);
@@ -181,35 +184,35 @@ impl Outbox {
     /// The numbers of lists, and of notices about configurations, that are not sent yet.
     pub(crate) fn backlog(&self) -> (usize, usize) {
         let messages = self.messages.lock();
-        let lists = messages.waiting.keys().filter(|subject| matches!(subject, Subject::Service(_))).count();
-        let notices = messages.waiting.keys().filter(|subject| matches!(subject, Subject::Config(_))).count();
+        let lists = messages.waiting.keys().filter(|subject| matches!(subject, PushSubject::Service(_))).count();
+        let notices = messages.waiting.keys().filter(|subject| matches!(subject, PushSubject::Config(_))).count();
         (lists + messages.postponed.len(), notices)
     }
 
     /// Sends a message without an acknowledgement.
     pub(crate) fn tell(&self, kind: &'static str, json: Vec<u8>) {
         let bytes = payload::write(kind, json);
-        self.messages.lock().put(Subject::Connection(kind), Message::new(bytes, None, false));
+        self.messages.lock().put(PushSubject::Connection(kind), QueuedPush::new(bytes, None, false));
     }
 
     /// Sends a request of this type, which the client has to acknowledge. `fields` are its own fields as JSON, each
     /// after a comma. Returns the number of the request.
-    pub(crate) fn ask(&self, subject: Subject, kind: &'static str, fields: &[u8], is_repeated: bool) -> u64 {
+    pub(crate) fn ask(&self, subject: PushSubject, kind: &'static str, fields: &[u8], is_repeated: bool) -> u64 {
         let mut messages = self.messages.lock();
         let number = messages.next_number();
         let bytes = payload::write(kind, request(number, fields));
-        messages.put(subject, Message::new(bytes, Some(number), is_repeated));
+        messages.put(subject, QueuedPush::new(bytes, Some(number), is_repeated));
         number
     }
 
     /// Asks the client for a sign of life.
     pub(crate) fn probe(&self) {
         const KIND: &str = "ClientDetectionRequest";
-        self.ask(Subject::Connection(KIND), KIND, b",\"module\":\"internal\"", false);
+        self.ask(PushSubject::Connection(KIND), KIND, b",\"module\":\"internal\"", false);
     }
 
     /// As [`Outbox::ask`], with the fields of a struct.
-    pub(crate) fn request(&self, subject: Subject, kind: &'static str, fields: &impl Serialize) -> u64 {
+    pub(crate) fn request(&self, subject: PushSubject, kind: &'static str, fields: &impl Serialize) -> u64 {
         let mut json = JsonBuffer::new();
         json.fields(fields);
         self.ask(subject, kind, &json.into_bytes(), false)
@@ -221,11 +224,11 @@ impl Outbox {
         let number = messages.next_number();
         let list = write();
         messages.note_list(service, Fingerprint::of(&list));
-        let bytes = payload::write(LIST, request(number, &list_fields(&list)));
+        let bytes = payload::write(LIST_REQUEST, request(number, &list_fields(&list)));
         match self.answers.take(self.asker, bytes.len()) {
             Some(share) => {
-                let message = Message::new(share.hold(bytes), Some(number), is_repeated);
-                messages.put(Subject::Service(service.clone()), message);
+                let message = QueuedPush::new(share.hold(bytes), Some(number), is_repeated);
+                messages.put(PushSubject::Service(service.clone()), message);
             }
             None => messages.postpone(service, bytes.len()),
         }
@@ -253,21 +256,21 @@ impl Outbox {
     }
 
     /// Since when the oldest list waits.
-    pub(crate) fn oldest_list(&self) -> Option<Instant> {
+    pub(crate) fn oldest_list_queued_at(&self) -> Option<Instant> {
         let messages = self.messages.lock();
-        let lists = messages.waiting.iter().filter(|(subject, _)| matches!(subject, Subject::Service(_)));
+        let lists = messages.waiting.iter().filter(|(subject, _)| matches!(subject, PushSubject::Service(_)));
         lists.map(|(_, message)| message.since).min()
     }
 
     /// The postponed services for whose lists there is room now.
-    pub(crate) fn resumable(&self) -> Vec<ServiceId> {
+    pub(crate) fn postponed_lists_that_fit(&self) -> Vec<ServiceId> {
         let (messages, mut room) = (self.messages.lock(), self.answers.open(self.asker));
         let postponed = messages.postponed.iter().filter(|(_, bytes)| messages.blocked.is_none() && room.grow(**bytes));
         postponed.map(|(service, _)| service.clone()).collect()
     }
 
     /// Whether the client reads, and a list waits for room.
-    pub(crate) fn lacks_room(&self) -> bool {
+    pub(crate) fn waits_for_memory(&self) -> bool {
         let messages = self.messages.lock();
         messages.blocked.is_none() && !messages.postponed.is_empty()
     }
@@ -283,19 +286,19 @@ impl Outbox {
     }
 
     /// The number of messages that wait for the client or for its acknowledgement.
-    pub(crate) fn under_way(&self) -> usize {
+    pub(crate) fn pending_count(&self) -> usize {
         let messages = self.messages.lock();
         messages.waiting.len() + messages.unacknowledged.len()
     }
 
     /// The client has replied to the message with this number.
-    pub(crate) fn replied(&self, number: &str, has_failed: bool) {
+    pub(crate) fn handle_reply(&self, number: &str, has_failed: bool) {
         let Ok(number) = number.parse::<u64>() else { return };
         let mut messages = self.messages.lock();
         let found = messages.unacknowledged.iter().find(|(_, sent)| sent.number == number);
         let Some(subject) = found.map(|(subject, _)| subject.clone()) else { return };
         if let Some(sent) = messages.unacknowledged.remove(&subject)
-            && matches!(subject, Subject::Service(_))
+            && matches!(subject, PushSubject::Service(_))
         {
             if has_failed {
                 self.count.failed()
@@ -305,7 +308,7 @@ impl Outbox {
             messages.acknowledges_lists = true;
         }
         if has_failed {
-            messages.untaken.insert(subject.clone());
+            messages.to_repeat.insert(subject.clone());
         }
         if messages.waiting.contains_key(&subject) {
             messages.wake();
@@ -316,37 +319,37 @@ impl Outbox {
     }
 
     /// Whether something waits for the client, for its acknowledgement or for room.
-    pub(crate) fn is_waiting(&self) -> bool {
+    pub(crate) fn has_pending_work(&self) -> bool {
         let messages = self.messages.lock();
-        let is_unconfirmed = !messages.unacknowledged.is_empty() || !messages.untaken.is_empty();
+        let is_unconfirmed = !messages.unacknowledged.is_empty() || !messages.to_repeat.is_empty();
         is_unconfirmed || !messages.postponed.is_empty() || messages.blocked.is_some()
     }
 
     /// Subjects to tell the client once more, because it has not acknowledged or taken the last message about them.
-    pub(crate) fn overdue(&self) -> IndexSet<Subject> {
+    pub(crate) fn take_overdue(&self) -> IndexSet<PushSubject> {
         let mut messages = self.messages.lock();
-        let mut overdue = std::mem::take(&mut messages.untaken);
+        let mut take_overdue = std::mem::take(&mut messages.to_repeat);
         messages.unacknowledged.retain(|subject, sent| {
             if sent.at.elapsed() < ACK_TIMEOUT {
                 return true;
             }
             if !sent.is_repeated {
-                overdue.insert(subject.clone());
-            } else if matches!(subject, Subject::Service(_)) {
+                take_overdue.insert(subject.clone());
+            } else if matches!(subject, PushSubject::Service(_)) {
                 self.count.failed();
             }
             false
         });
-        overdue
+        take_overdue
     }
 
     /// Forgets what the client no longer wants to know.
-    pub(crate) fn forget(&self, subject: &Subject) {
+    pub(crate) fn forget(&self, subject: &PushSubject) {
         let mut messages = self.messages.lock();
         messages.waiting.swap_remove(subject);
         messages.unacknowledged.remove(subject);
-        messages.untaken.swap_remove(subject);
-        if let Subject::Service(service) = subject {
+        messages.to_repeat.swap_remove(subject);
+        if let PushSubject::Service(service) = subject {
             messages.postponed.swap_remove(service);
             messages.lists.remove(service);
         }
@@ -384,11 +387,11 @@ impl Outbox {
             return Err(first);
         };
         let (subject, message) = messages.waiting.shift_remove_index(free).ok_or(None)?;
-        if matches!(subject, Subject::Service(_)) {
+        if matches!(subject, PushSubject::Service(_)) {
             self.count.left(message.bytes.len());
         }
         if let Some(number) = message.number {
-            messages.unacknowledged.insert(subject, Sent { number, at: now, is_repeated: message.is_repeated });
+            messages.unacknowledged.insert(subject, SentPush { number, at: now, is_repeated: message.is_repeated });
         }
         Ok(Some(message.bytes))
     }
@@ -401,7 +404,7 @@ impl Outbox {
     }
 }
 
-/// The fields of a message of the type [`LIST`].
+/// The fields of a message of the type [`LIST_REQUEST`].
 fn list_fields(list: &[u8]) -> Vec<u8> {
     [b",\"module\":\"naming\",\"serviceInfo\":".as_slice(), list].concat()
 }
@@ -415,7 +418,7 @@ fn request(number: u64, fields: &[u8]) -> Vec<u8> {
 
 impl Connection for Outbox {
     fn message(&self, list: &[u8], number: u64) -> Vec<u8> {
-        payload::write(LIST, request(number, &list_fields(list))).into()
+        payload::write(LIST_REQUEST, request(number, &list_fields(list))).into()
     }
 
     fn send(&self, service: &ServiceId, message: &ListMessage) {

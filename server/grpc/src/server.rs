@@ -26,15 +26,15 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{debug, warn};
 
-use super::calls::{Admission, Calls, STREAMS_MAX};
+use super::call_limits::{CallLimits, CallPermit, STREAMS_MAX};
 use super::client::Client;
-use super::intake::{Intake, Portioned};
-use super::outlet::Outlet;
-use super::patterns::Patterns;
-use super::silence::Clients;
-use super::turns::TurnsByAddress;
-use super::waiters::Waiters;
-use super::{conversation, requests};
+use super::connected_clients::ConnectedClients;
+use super::fair_scheduler::FairScheduler;
+use super::lock_waiters::LockWaiters;
+use super::read_limit::{LimitedReader, ReadLimit};
+use super::watch_patterns::WatchPatterns;
+use super::write_buffer::WriteBuffer;
+use super::{push_stream, requests};
 
 const REQUEST: &str = "/Request/request";
 const STREAM: &str = "/BiRequestStream/requestBiStream";
@@ -48,7 +48,7 @@ const UNSENT_BYTES_MAX: usize = 64 * 1024;
 /// How long a large response waits for memory. Clients wait for 3 s.
 const ROOM_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long clients may take to move to another node when this one stops.
-const MOVE_MAX: Duration = Duration::from_secs(2);
+const RECONNECT_MAX: Duration = Duration::from_secs(2);
 /// How long connections may take to close then.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
@@ -56,19 +56,19 @@ const DRAIN_MAX: Duration = Duration::from_secs(5);
 struct Server {
     node: Arc<Node>,
     tls: Option<Tls>,
-    patterns: Arc<Patterns>,
-    waiters: Arc<Waiters>,
-    clients: Arc<Clients>,
-    turns: TurnsByAddress,
+    patterns: Arc<WatchPatterns>,
+    waiters: Arc<LockWaiters>,
+    clients: Arc<ConnectedClients>,
+    scheduler: FairScheduler,
 }
 
 /// The stream of a connection.
-type Wire = Outlet<Portioned<tandem_node::tls::Stream>>;
+type ConnectionStream = WriteBuffer<LimitedReader<tandem_node::tls::Stream>>;
 
 /// A connection after its handshakes.
-struct Begun {
-    connection: Box<Connection<Wire, Bytes>>,
-    outlet: Wire,
+struct EstablishedConnection {
+    connection: Box<Connection<ConnectionStream, Bytes>>,
+    write_buffer: ConnectionStream,
 }
 
 /// Serves until `shutdown` completes. Then it asks the clients to connect to other nodes.
@@ -90,7 +90,7 @@ fn serve_until(
     shutdown: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let clients = Arc::new(Clients::default());
+        let clients = Arc::new(ConnectedClients::default());
         node.connections.get_or_init(|| Arc::clone(&clients) as _);
         node.tasks.keep("idle clients", {
             let clients = Arc::clone(&clients);
@@ -108,7 +108,7 @@ fn serve_until(
             patterns: Arc::default(),
             waiters: Arc::default(),
             clients,
-            turns: TurnsByAddress::default(),
+            scheduler: FairScheduler::default(),
         });
         let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
         if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {
@@ -123,81 +123,85 @@ async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, st
     let Some(_place) = server.node.budgets.connections.take(server.node.asker(peer.ip()), 1) else {
         return;
     };
-    let intake = Intake::default();
+    let read_limit = ReadLimit::default();
     // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
-    let Some(connection) = Box::pin(begin(stream, peer, &intake, &server, &stop)).await else { return };
+    let Some(connection) = Box::pin(begin(stream, peer, &read_limit, &server, &stop)).await else { return };
     let (patterns, waiters) = (Arc::clone(&server.patterns), Arc::clone(&server.waiters));
-    let client = Client::new(Arc::clone(&server.node), patterns, waiters, server.turns.of(peer.ip()), peer);
+    let client = Client::new(Arc::clone(&server.node), patterns, waiters, server.scheduler.of(peer.ip()), peer);
     server.clients.insert(&client);
     let moved = async {
         stop.cancelled().await;
         client.reset(None);
-        sleep(MOVE_MAX).await;
+        sleep(RECONNECT_MAX).await;
     };
     // A task of its own, so that a call does not poll the other two branches.
     let exchange = tokio::spawn({
         let client = Arc::clone(&client);
-        async move { client.turns.run(pin!(exchange(connection, &intake, &client))).await }
+        async move { client.scheduler.run(pin!(exchange(connection, &read_limit, &client))).await }
     });
     tokio::select! {
         _ = AbortOnDropHandle::new(exchange) => {}
-        () = client.hung_up() => {}
+        () = client.disconnected() => {}
         () = moved => {}
     }
     server.clients.remove(&client);
-    client.turns.start(Box::pin(client.end(stop.is_cancelled())).as_mut()).await;
+    client.scheduler.start(Box::pin(client.end(stop.is_cancelled())).as_mut()).await;
 }
 
 /// Completes the handshakes of TLS and HTTP/2. `None` if one fails or takes too long, or if the node stops.
 async fn begin(
     stream: TcpStream,
     peer: SocketAddr,
-    intake: &Intake,
+    read_limit: &ReadLimit,
     server: &Server,
     stop: &CancellationToken,
-) -> Option<Begun> {
+) -> Option<EstablishedConnection> {
     let handshakes = async {
         let stream = tls::accept(stream, server.tls.as_ref()).await?;
         let mut http2 = http2::server();
         http2.max_concurrent_streams(STREAMS_MAX).header_table_size(HEADER_TABLE_BYTES);
         http2.max_header_list_size(HEADER_BYTES_MAX).max_send_buffer_size(UNSENT_BYTES_MAX);
-        let outlet = Outlet::new(intake.limit(stream));
-        let mut handshake = http2.handshake(outlet.clone());
-        let connection = poll_fn(|context| sending(handshake.poll_unpin(context), &outlet, context)).await??;
-        anyhow::Ok(Begun { connection: Box::new(connection), outlet })
+        let write_buffer = WriteBuffer::new(read_limit.limit(stream));
+        let mut handshake = http2.handshake(write_buffer.clone());
+        let connection = poll_fn(|context| sending(handshake.poll_unpin(context), &write_buffer, context)).await??;
+        anyhow::Ok(EstablishedConnection { connection: Box::new(connection), write_buffer })
     };
     let begun = stop.run_until_cancelled(timeout(server.node.settings.limits.idle, handshakes)).await?;
     begun.unwrap_or_else(|late| Err(late.into())).inspect_err(|error| debug!(%peer, %error, "handshake failed")).ok()
 }
 
 /// Sends what `h2` has written, once it has nothing else to do.
-fn sending<T>(polled: Poll<T>, outlet: &Wire, context: &mut Context<'_>) -> Poll<io::Result<T>> {
+fn sending<T>(polled: Poll<T>, write_buffer: &ConnectionStream, context: &mut Context<'_>) -> Poll<io::Result<T>> {
     if polled.is_pending() {
-        ready!(outlet.poll_send(context))?;
+        ready!(write_buffer.poll_send(context))?;
     }
     polled.map(Ok)
 }
 
 /// Serves the calls of a client until its connection ends.
-async fn exchange(Begun { mut connection, outlet }: Begun, intake: &Intake, client: &Arc<Client>) {
-    let (mut calls, mut stream) = (Calls::new(client), None);
+async fn exchange(
+    EstablishedConnection { mut connection, write_buffer }: EstablishedConnection,
+    read_limit: &ReadLimit,
+    client: &Arc<Client>,
+) {
+    let (mut calls, mut stream) = (CallLimits::new(client), None);
     loop {
-        let mut has_waited = false;
+        let mut has_waited_for_lock = false;
         let next = poll_fn(|context| {
             let polled = connection.poll_accept(context);
             if polled.is_pending() {
-                has_waited = true;
-                intake.allow_more(context);
+                has_waited_for_lock = true;
+                read_limit.allow_more(context);
             }
-            sending(polled, &outlet, context)
+            sending(polled, &write_buffer, context)
         });
         let Ok(Some(call)) = next.await else { return };
-        if !calls.count(has_waited) {
-            return client.hang_up("the caller's address has too many concurrent calls");
+        if !calls.count(has_waited_for_lock) {
+            return client.disconnect("the caller's address has too many concurrent calls");
         }
         let (request, mut respond) = match call {
             Ok(call) => call,
-            Err(error) if error.is_library() => return client.hang_up(&error.to_string()),
+            Err(error) if error.is_library() => return client.disconnect(&error.to_string()),
             Err(error) => return debug!(client = %client.id, %error, "connection ended"),
         };
         let client = Arc::clone(client);
@@ -217,7 +221,7 @@ async fn exchange(Begun { mut connection, outlet }: Begun, intake: &Intake, clie
             STREAM => {
                 client.opened_stream();
                 // A client has one outbox, so a new stream ends the former one.
-                let task = tokio::spawn(conversation::run(client, request.into_body(), respond));
+                let task = tokio::spawn(push_stream::run(client, request.into_body(), respond));
                 stream.replace(AbortOnDropHandle::new(task));
             }
             other => {
@@ -231,7 +235,7 @@ async fn exchange(Begun { mut connection, outlet }: Begun, intake: &Intake, clie
 /// Serves a call with one message and one answer.
 async fn unary(
     client: Arc<Client>,
-    admission: Admission,
+    admission: CallPermit,
     body: RecvStream,
     mut respond: SendResponse<Bytes>,
 ) -> Result<(), h2::Error> {

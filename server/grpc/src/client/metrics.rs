@@ -8,7 +8,7 @@ use tandem_config::key::ConfigKey;
 use tokio::sync::oneshot;
 
 use super::Client;
-use crate::outbox::Subject;
+use crate::outbox::PushSubject;
 
 const REQUEST: &str = "ClientConfigMetricRequest";
 pub(super) const RESPONSE: &str = "ClientConfigMetricResponse";
@@ -16,11 +16,11 @@ pub(super) const RESPONSE: &str = "ClientConfigMetricResponse";
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The requests that wait for their response, by number.
-pub(super) type Awaited = Vec<(u64, oneshot::Sender<Map<String, Value>>)>;
+pub(super) type PendingMetricsRequests = Vec<(u64, oneshot::Sender<Map<String, Value>>)>;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Request<'a> {
+struct MetricsRequest<'a> {
     metrics_keys: Vec<MetricsKey<'a>>,
     module: &'a str,
 }
@@ -33,7 +33,7 @@ struct MetricsKey<'a> {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Response {
+struct MetricsResponse {
     request_id: String,
     metrics: Map<String, Value>,
 }
@@ -45,17 +45,17 @@ impl Client {
             .iter()
             .flat_map(|key| ["cacheData", "snapshotData"].map(|r#type| MetricsKey { r#type, key: key.as_str() }));
         let (request, (sender, response)) =
-            (Request { metrics_keys: metrics_keys.collect(), module: "config" }, oneshot::channel());
+            (MetricsRequest { metrics_keys: metrics_keys.collect(), module: "config" }, oneshot::channel());
         {
             let awaited = &mut self.state.lock().awaited_metrics;
             awaited.retain(|(_, sender)| !sender.is_closed());
-            awaited.push((self.outbox.request(Subject::Connection(REQUEST), REQUEST, &request), sender));
+            awaited.push((self.outbox.request(PushSubject::Connection(REQUEST), REQUEST, &request), sender));
         }
         tokio::time::timeout(TIMEOUT, response).await.ok()?.ok()
     }
 
-    pub(super) fn told_metrics(&self, json: &[u8]) {
-        let Ok(Response { request_id, metrics }) = serde_json::from_slice(json) else { return };
+    pub(super) fn handle_metrics_response(&self, json: &[u8]) {
+        let Ok(MetricsResponse { request_id, metrics }) = serde_json::from_slice(json) else { return };
         let awaited = &mut self.state.lock().awaited_metrics;
         if let Some(at) = awaited.iter().position(|(number, _)| request_id.parse() == Ok(*number)) {
             // The operator may have given up.

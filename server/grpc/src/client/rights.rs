@@ -11,13 +11,13 @@ use tandem_config::permitted::Requester;
 use tandem_naming_service::permitted::resource_of;
 
 use super::Client;
-use crate::outbox::Subject;
+use crate::outbox::PushSubject;
 
 /// Maximum number of ended pushes that a connection remembers.
 const LOST_MAX: usize = 1_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Rights {
+pub(super) struct LoginState {
     /// The user of the latest request.
     user: Option<User>,
     /// The latest token that was sent while callers needed no login.
@@ -28,7 +28,7 @@ pub(super) struct Rights {
 
 impl Client {
     /// Notes the token of a request that needed none. It counts if authentication is switched on.
-    pub(crate) fn showed(&self, token: &str) {
+    pub(crate) fn note_unchecked_token(&self, token: &str) {
         let rights = &mut self.state.lock().rights;
         if rights.unchecked.as_deref() != Some(token) {
             (rights.user, rights.unchecked) = (None, Some(token.to_owned()));
@@ -36,7 +36,7 @@ impl Client {
     }
 
     /// Notes the user of a request.
-    pub(crate) fn logged_in(&self, user: &User) {
+    pub(crate) fn note_user(&self, user: &User) {
         let mut state = self.state.lock();
         if state.rights.user.as_ref().is_some_and(|known| known.is_same(user)) {
             return;
@@ -45,22 +45,22 @@ impl Client {
         let has_lost = !state.rights.lost.is_empty();
         drop(state);
         if has_lost {
-            self.review_rights();
+            self.review_permissions();
         }
     }
 
     /// The user of the latest token, unless that rests on the default password.
-    pub(crate) fn own_login(&self) -> Option<String> {
-        let Rights { user, unchecked, .. } = &self.state.lock().rights;
+    pub(crate) fn user_with_own_password(&self) -> Option<String> {
+        let LoginState { user, unchecked, .. } = &self.state.lock().rights;
         let user = user.clone().or_else(|| self.node.auth().ok()?.user_of_token(unchecked.as_ref()?))?;
         (!user.has_default_password()).then_some(user.name)
     }
 
     /// Holds subscriptions, listeners and watches to the present permissions.
-    pub(crate) fn review_rights(&self) {
+    pub(crate) fn review_permissions(&self) {
         let mut state = self.state.lock();
-        let (Some(about), Ok(auth)) = (state.about.clone(), self.node.auth()) else { return };
-        let Rights { user: former, unchecked, .. } = &state.rights;
+        let (Some(info), Ok(auth)) = (state.info.clone(), self.node.auth()) else { return };
+        let LoginState { user: former, unchecked, .. } = &state.rights;
         let user = former
             .as_ref()
             .map_or_else(|| auth.user_of_token(unchecked.as_ref()?), |former| auth.refreshed_user(former));
@@ -82,10 +82,10 @@ impl Client {
             }
         };
         for id in state.subscriptions.keys().filter(|id| !keeps(resource_of(id))).cloned().collect::<Vec<_>>() {
-            self.leave(&mut state, &about, &id);
+            self.leave(&mut state, &info, &id);
         }
         for (key, _) in state.listeners.extract_if(|key, _| !keeps(key.resource())) {
-            self.outbox.forget(&Subject::Config(key));
+            self.outbox.forget(&PushSubject::Config(key));
         }
         state.watches.retain(|pattern, _| keeps(pattern.resource()));
         if let Some(first) = lost.first() {

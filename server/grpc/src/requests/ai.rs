@@ -11,7 +11,10 @@ use tandem_config::permitted::Requester;
 use tandem_naming::model::{Instance, ServiceId};
 
 use super::config::{configs, source};
-use super::{Answer, INVALID_PARAM, LIST_MAX, NOT_IMPLEMENTED, NOT_MODIFIED, Refusal, Request, success, success_with};
+use super::{
+    ClientRequest, HandlerResult, INVALID_PARAM, LIST_MAX, NOT_IMPLEMENTED, NOT_MODIFIED, RequestError, success,
+    success_with,
+};
 
 pub(super) const RELEASE_SERVER: &str = "ReleaseMcpServerRequest";
 pub(super) const QUERY_SERVER: &str = "QueryMcpServerRequest";
@@ -29,7 +32,7 @@ const REGISTER_ALL: &str = "batchRegisterEndpoint";
 /// The fields of all requests about MCP servers.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct AboutServer {
+struct McpServerRequest {
     namespace_id: String,
     mcp_name: String,
     version: String,
@@ -44,7 +47,7 @@ struct AboutServer {
 /// The fields of all requests about agents.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct AboutAgent {
+struct AgentRequest {
     namespace_id: String,
     agent_name: String,
     version: String,
@@ -58,7 +61,7 @@ struct AboutAgent {
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct AboutPrompt {
+struct PromptRequest {
     namespace_id: String,
     prompt_key: String,
     version: String,
@@ -69,7 +72,7 @@ struct AboutPrompt {
 /// The field that a response has beside the usual ones.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-enum Field<'a> {
+enum ResponseField<'a> {
     McpId(String),
     McpServerDetailInfo(Value),
     AgentCardDetailInfo(Value),
@@ -77,17 +80,17 @@ enum Field<'a> {
     Type(&'a str),
 }
 
-impl From<AiError> for Refusal {
+impl From<AiError> for RequestError {
     fn from(error: AiError) -> Self {
-        error.convert(|code, cause| Refusal::answer(code.status, cause))
+        error.convert(|code, cause| RequestError::regular(code.status, cause))
     }
 }
 
-impl Request<'_> {
+impl ClientRequest<'_> {
     /// The fields of the request, and its user.
-    async fn about_entry<T: DeserializeOwned>(&self) -> Result<(T, Option<User>), Refusal> {
+    async fn fields_and_user<T: DeserializeOwned>(&self) -> Result<(T, Option<User>), RequestError> {
         let user = self.user().await?;
-        Ok((json::parse(self.json).map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))?, user))
+        Ok((json::parse(self.json).map_err(|error| RequestError::regular(INVALID_PARAM, error.to_string()))?, user))
     }
 
     /// The user of a client that has logged in although only operators must.
@@ -95,100 +98,110 @@ impl Request<'_> {
         self.client.node.auth().ok()?.identify(self.credentials()).await.ok()
     }
 
-    fn registries<'a>(&'a self, user: Option<&'a User>, namespace: &'a str) -> Result<Registries<'a>, Refusal> {
+    fn registries<'a>(&'a self, user: Option<&'a User>, namespace: &'a str) -> Result<Registries<'a>, RequestError> {
         self.registries_for(self.requester(user), namespace)
     }
 
-    fn registries_for<'a>(&'a self, requester: Requester<'a>, namespace: &'a str) -> Result<Registries<'a>, Refusal> {
+    fn registries_for<'a>(
+        &'a self,
+        requester: Requester<'a>,
+        namespace: &'a str,
+    ) -> Result<Registries<'a>, RequestError> {
         let node = &self.client.node;
-        let state = node.ai_state().map_err(|why| Refusal::answer(NOT_IMPLEMENTED, why))?;
+        let state = node.ai_state().map_err(|why| RequestError::regular(NOT_IMPLEMENTED, why))?;
         Ok(Registries::new(configs(self.client)?, &node.naming, state, requester, namespace)?)
     }
 
     /// A connection has one set of endpoints in a service, as with instances.
-    async fn set_endpoints(&self, kind: &str, service: ServiceId, instances: Vec<Instance>) -> Result<(), Refusal> {
+    async fn set_endpoints(
+        &self,
+        kind: &str,
+        service: ServiceId,
+        instances: Vec<Instance>,
+    ) -> Result<(), RequestError> {
         match kind {
             REGISTER => self.client.session.register(service, instances).await?,
             DEREGISTER => self.client.session.deregister(service, instances.into_iter().next()).await,
             other => {
                 let why = format!("parameter `type` should be {REGISTER} or {DEREGISTER}, but was {other}");
-                return Err(Refusal::answer(INVALID_PARAM, why));
+                return Err(RequestError::regular(INVALID_PARAM, why));
             }
         }
         Ok(())
     }
 }
 
-fn required<'a>(parameter: &str, value: &'a str) -> Result<&'a str, Refusal> {
-    let missing = || Refusal::answer(INVALID_PARAM, format!("parameters `{parameter}` can't be empty or null"));
+fn required<'a>(parameter: &str, value: &'a str) -> Result<&'a str, RequestError> {
+    let missing = || RequestError::regular(INVALID_PARAM, format!("parameters `{parameter}` can't be empty or null"));
     Some(value).filter(|value| !value.trim().is_empty()).ok_or_else(missing)
 }
 
-pub(super) async fn release_server(request: Request<'_>) -> Answer {
-    let (fields, user): (AboutServer, _) = request.about_entry().await?;
+pub(super) async fn release_server(request: ClientRequest<'_>) -> HandlerResult {
+    let (fields, user): (McpServerRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     if fields.create_draft {
-        return Err(Refusal::answer(NOT_IMPLEMENTED, "Tandem does not support drafts of MCP servers"));
+        return Err(RequestError::regular(NOT_IMPLEMENTED, "Tandem does not support drafts of MCP servers"));
     }
     let id = registries.release_mcp_server(fields.release, &source(&request, user.as_ref())).await?;
-    Ok(success_with(&Field::McpId(id)))
+    Ok(success_with(&ResponseField::McpId(id)))
 }
 
-pub(super) async fn query_server(request: Request<'_>) -> Answer {
-    let (fields, user): (AboutServer, _) = request.about_entry().await?;
+pub(super) async fn query_server(request: ClientRequest<'_>) -> HandlerResult {
+    let (fields, user): (McpServerRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     match registries.mcp_server("", required("mcpName", &fields.mcp_name)?, &fields.version).await {
-        Err(AiError::Refused(NO_SERVER_VERSION, cause)) => Err(Refusal::thrown(NO_SERVER_VERSION.status, cause)),
-        found => Ok(success_with(&Field::McpServerDetailInfo(json::without_nulls(&found?)))),
+        Err(AiError::Refused(NO_SERVER_VERSION, cause)) => Err(RequestError::thrown(NO_SERVER_VERSION.status, cause)),
+        found => Ok(success_with(&ResponseField::McpServerDetailInfo(json::without_nulls(&found?)))),
     }
 }
 
-pub(super) async fn server_endpoint(request: Request<'_>) -> Answer {
-    let (AboutServer { namespace_id, mcp_name, version, address, port, r#type, .. }, user) =
-        request.about_entry().await?;
+pub(super) async fn server_endpoint(request: ClientRequest<'_>) -> HandlerResult {
+    let (McpServerRequest { namespace_id, mcp_name, version, address, port, r#type, .. }, user) =
+        request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &namespace_id)?;
     let (service, instance) =
         registries.mcp_endpoint(required("mcpName", &mcp_name)?, &version, &address, port).await?;
     request.set_endpoints(&r#type, service, vec![instance]).await?;
-    Ok(success_with(&Field::Type(&r#type)))
+    Ok(success_with(&ResponseField::Type(&r#type)))
 }
 
-pub(super) async fn release_card(request: Request<'_>) -> Answer {
-    let (fields, user): (AboutAgent, _) = request.about_entry().await?;
+pub(super) async fn release_card(request: ClientRequest<'_>) -> HandlerResult {
+    let (fields, user): (AgentRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
-    let card =
-        fields.agent_card.ok_or_else(|| Refusal::answer(INVALID_PARAM, "parameters `agentCard` can't be null"))?;
+    let card = fields
+        .agent_card
+        .ok_or_else(|| RequestError::regular(INVALID_PARAM, "parameters `agentCard` can't be null"))?;
     let registration_type =
         fields.registration_type.as_deref().filter(|it| !it.is_empty()).unwrap_or(agent::BY_SERVICE);
     registries.release_agent(card, registration_type, fields.set_as_latest, &source(&request, user.as_ref())).await?;
     Ok(success())
 }
 
-pub(super) async fn query_card(request: Request<'_>) -> Answer {
-    let (fields, user): (AboutAgent, _) = request.about_entry().await?;
+pub(super) async fn query_card(request: ClientRequest<'_>) -> HandlerResult {
+    let (fields, user): (AgentRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     let (name, registration_type) =
         (required("agentName", &fields.agent_name)?, fields.registration_type.unwrap_or_default());
     let card = registries.agent_card(name, &fields.version, &registration_type).await?;
-    Ok(success_with(&Field::AgentCardDetailInfo(json::without_nulls(&card))))
+    Ok(success_with(&ResponseField::AgentCardDetailInfo(json::without_nulls(&card))))
 }
 
 /// One endpoint, or with `is_batch` all that the client has of a version.
-pub(super) async fn agent_endpoints(request: Request<'_>, is_batch: bool) -> Answer {
-    let (fields, user): (AboutAgent, _) = request.about_entry().await?;
+pub(super) async fn agent_endpoints(request: ClientRequest<'_>, is_batch: bool) -> HandlerResult {
+    let (fields, user): (AgentRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     let (kind, endpoints) =
         if is_batch { (REGISTER, fields.endpoints) } else { (&*fields.r#type, fields.endpoint.into_iter().collect()) };
     if endpoints.len() > LIST_MAX {
-        return Err(Refusal::answer(INVALID_PARAM, format!("a batch has at most {LIST_MAX} endpoints")));
+        return Err(RequestError::regular(INVALID_PARAM, format!("a batch has at most {LIST_MAX} endpoints")));
     }
     let (service, instances) = registries.agent_endpoints(required("agentName", &fields.agent_name)?, endpoints)?;
     request.set_endpoints(kind, service, instances).await?;
-    Ok(if is_batch { success_with(&Field::Type(REGISTER_ALL)) } else { success() })
+    Ok(if is_batch { success_with(&ResponseField::Type(REGISTER_ALL)) } else { success() })
 }
 
-pub(super) async fn query_prompt(request: Request<'_>) -> Answer {
-    let (AboutPrompt { namespace_id, prompt_key, version, label, md5 }, user) = request.about_entry().await?;
+pub(super) async fn query_prompt(request: ClientRequest<'_>) -> HandlerResult {
+    let (PromptRequest { namespace_id, prompt_key, version, label, md5 }, user) = request.fields_and_user().await?;
     let optional_user;
     let requester = match request.requester(user.as_ref()) {
         Requester::OpenClient(_) => {
@@ -201,14 +214,19 @@ pub(super) async fn query_prompt(request: Request<'_>) -> Answer {
     let entry = registries.entry(Kind::Prompt, required("promptKey", &prompt_key)?).await?;
     let version = entry.served(Choice { version: &version, label: &label })?;
     if version.md5 == md5 {
-        return Err(Refusal::answer(NOT_MODIFIED, "prompt data is up to date"));
+        return Err(RequestError::regular(NOT_MODIFIED, "prompt data is up to date"));
     }
-    let respond = |content| success_with(&Field::PromptInfo(entry.shown_prompt(version, content).without_nulls()));
+    let respond =
+        |content| success_with(&ResponseField::PromptInfo(entry.shown_prompt(version, content).without_nulls()));
     Ok(registries.with_content(&entry, version, respond).await?)
 }
 
 /// Reads these bytes as every kind of request.
 #[cfg(any(feature = "fuzz", fuzzing))]
 pub(super) fn parse(bytes: &[u8]) {
-    let _ = (json::parse::<AboutServer>(bytes), json::parse::<AboutAgent>(bytes), json::parse::<AboutPrompt>(bytes));
+    let _ = (
+        json::parse::<McpServerRequest>(bytes),
+        json::parse::<AgentRequest>(bytes),
+        json::parse::<PromptRequest>(bytes),
+    );
 }

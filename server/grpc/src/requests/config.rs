@@ -22,9 +22,11 @@ use tandem_naming::model::validate::illegal_characters;
 use tandem_naming_service::rules::Rejection;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success, success_with};
+use super::{
+    BoundedList, ClientRequest, HandlerResult, INVALID_PARAM, RequestError, SERVER_ERROR, success, success_with,
+};
 use crate::client::Client;
-use crate::outbox::Subject;
+use crate::outbox::PushSubject;
 
 pub(super) const QUERY: &str = "ConfigQueryRequest";
 pub(super) const PUBLISH: &str = "ConfigPublishRequest";
@@ -39,23 +41,23 @@ const FIELD_BYTES: usize = 256;
 const PYTHON: &str = "Nacos-Python";
 
 #[derive(Debug, Default)]
-pub(super) struct Asked {
+pub(super) struct ConfigRequest {
     data_id: String,
     group: String,
     tenant: String,
     tag: String,
     content: Option<String>,
     cas_md5: String,
-    additions: Option<Additions>,
+    additions: Option<PublishAdditions>,
 }
 
-bean!(Asked = Asked::default();
+bean!(ConfigRequest = ConfigRequest::default();
     "dataId" => data_id, "group" => group, "tenant" => tenant, "tag" => tag, "content" => content,
     "casMd5" => cas_md5, "additionMap" => additions);
 
 /// What is published besides the content.
 #[derive(Debug, Default)]
-struct Additions {
+struct PublishAdditions {
     kind: Option<String>,
     tag: String,
     app_name: Option<String>,
@@ -70,12 +72,12 @@ struct Additions {
     gray_rule: String,
 }
 
-bean!(Additions = Additions::default();
+bean!(PublishAdditions = PublishAdditions::default();
     "type" => kind, "tag" => tag, "appName" => app_name, "betaIps" => beta_ips, "config_tags" => config_tags,
     "desc" => desc, "use" => usage, "effect" => effect, "schema" => schema, "encryptedDataKey" => data_key,
     "grayName" => gray_name, "grayRuleExp" => gray_rule);
 
-impl Asked {
+impl ConfigRequest {
     /// Clients from 3.0 on call the default namespace `public`.
     fn tenant(&self) -> &str {
         resource::namespace(java::trim(&self.tenant))
@@ -86,7 +88,7 @@ impl Asked {
         misspelled.map_or(Ok(()), |parameter| Err(Rejection::Parameter(illegal_characters(parameter))))
     }
 
-    fn key(&self) -> Result<ConfigKey, Refusal> {
+    fn key(&self) -> Result<ConfigKey, RequestError> {
         self.check_spelling()?;
         validate::tenant(&self.tenant)?;
         validate::names(&self.data_id, &self.group)?;
@@ -94,32 +96,32 @@ impl Asked {
     }
 }
 
-pub(super) fn configs(client: &Client) -> Result<&Arc<Configs>, Refusal> {
+pub(super) fn configs(client: &Client) -> Result<&Arc<Configs>, RequestError> {
     if client.node.has_stale_configs() {
-        return Err(Refusal::answer(SERVER_ERROR, "this node is behind the other members; use another node"));
+        return Err(RequestError::regular(SERVER_ERROR, "this node is behind the other members; use another node"));
     }
     let configs = client.node.configs.get().filter(|_| client.node.serves_configs());
-    configs.ok_or_else(|| Refusal::answer(SERVER_ERROR, "this node serves no configurations"))
+    configs.ok_or_else(|| RequestError::regular(SERVER_ERROR, "this node serves no configurations"))
 }
 
-pub(super) fn source(request: &Request<'_>, user: Option<&User>) -> Source {
-    Source { address: request.about.address.clone(), user: user.map(|it| it.name.clone()), now_ms: now_ms() }
+pub(super) fn source(request: &ClientRequest<'_>, user: Option<&User>) -> Source {
+    Source { address: request.info.address.clone(), user: user.map(|it| it.name.clone()), now_ms: now_ms() }
 }
 
 /// `ConfigQueryRequest`.
-pub(super) async fn query(request: Request<'_>) -> Answer {
-    let fields: Asked = request.fields()?;
+pub(super) async fn query(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: ConfigRequest = request.fields()?;
     let user = request.user().await?;
     validate::tag(&fields.tag)?;
     let preferred_tag = request.headers.get(labels::TAG).map_or("", String::as_str);
-    let reader = Reader { address: &request.about.address, tag: java::trim(&fields.tag), preferred_tag };
+    let reader = Reader { address: &request.info.address, tag: java::trim(&fields.tag), preferred_tag };
     let configs = configs(request.client)?;
     let key = fields.key()?;
     let served =
-        configs.for_requester(request.requester(user.as_ref())).read(&key, reader, &request.about.labels).await?;
+        configs.for_requester(request.requester(user.as_ref())).read(&key, reader, &request.info.labels).await?;
     let named = ConfigKey::new(&fields.data_id, &fields.group, &fields.tenant);
     if reader.tag.is_empty()
-        && let Some(poll) = request.client.poll_for(&named)
+        && let Some(poll) = request.client.listener_poll_id(&named)
     {
         let version = served.as_ref().and_then(|served| served.version.as_ref());
         configs.polls.note_read(
@@ -129,7 +131,7 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
         );
     }
     let Some(Served { file_type, version: Some((kind, release, content)) }) = served else {
-        return Err(Refusal::answer(NOT_FOUND, "config data not exist"));
+        return Err(RequestError::regular(NOT_FOUND, "config data not exist"));
     };
     let mut json = success();
     let quoted = configs.quoted(&release, &content);
@@ -140,7 +142,7 @@ pub(super) async fn query(request: Request<'_>) -> Answer {
         md5: &release.md5,
         state: ReleaseState { last_modified: release.modified_ms, beta: kind == Kind::Beta },
         tag: match &kind {
-            Kind::Tag(tag) if !request.about.version.starts_with(PYTHON) => Some(java::url_encode(tag)),
+            Kind::Tag(tag) if !request.info.version.starts_with(PYTHON) => Some(java::url_encode(tag)),
             _ => None,
         },
     });
@@ -169,13 +171,13 @@ pub(super) struct ReleaseState {
 }
 
 /// `ConfigPublishRequest`. With `casMd5` only if the present content has this MD5.
-pub(super) async fn publish(request: Request<'_>) -> Answer {
-    let fields: Asked = request.fields()?;
+pub(super) async fn publish(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: ConfigRequest = request.fields()?;
     let user = request.user().await?;
     fields.check_spelling()?;
     let additions = fields.additions.unwrap_or_default();
     if !java::is_blank(&additions.gray_name) || !java::is_blank(&additions.gray_rule) {
-        return Err(Refusal::answer(
+        return Err(RequestError::regular(
             INVALID_PARAM,
             "a gray release is not supported here: use /v3/admin/cs/config/gray",
         ));
@@ -200,7 +202,7 @@ pub(super) async fn publish(request: Request<'_>) -> Answer {
             data_key: additions.data_key.filter(|key| !java::is_blank(key)),
         },
     };
-    publication.check().map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))?;
+    publication.check().map_err(|error| RequestError::regular(INVALID_PARAM, error.to_string()))?;
     configs(request.client)?
         .for_requester(request.requester(user.as_ref()))
         .publish(&publication, &source(&request, user.as_ref()))
@@ -209,12 +211,12 @@ pub(super) async fn publish(request: Request<'_>) -> Answer {
 }
 
 /// `ConfigRemoveRequest`.
-pub(super) async fn remove(request: Request<'_>) -> Answer {
-    let fields: Asked = request.fields()?;
+pub(super) async fn remove(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: ConfigRequest = request.fields()?;
     let user = request.user().await?;
     validate::tag(&fields.tag)?;
     if !java::is_blank(&fields.cas_md5) {
-        return Err(Refusal::answer(INVALID_PARAM, validate::NO_CONDITIONAL_DELETION));
+        return Err(RequestError::regular(INVALID_PARAM, validate::NO_CONDITIONAL_DELETION));
     }
     let (key, configs) = (fields.key()?, configs(request.client)?.for_requester(request.requester(user.as_ref())));
     match java::trim(&fields.tag) {
@@ -225,18 +227,18 @@ pub(super) async fn remove(request: Request<'_>) -> Answer {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Listening {
+pub(super) struct ListenRequest {
     is_listen: bool,
-    contexts: List<Context>,
+    contexts: BoundedList<ListenContext>,
 }
 
-bean!(Listening = Listening { is_listen: true, ..Listening::default() };
+bean!(ListenRequest = ListenRequest { is_listen: true, ..ListenRequest::default() };
     "listen" => is_listen, "configListenContexts" => contexts);
 
 /// A configuration, and the MD5 of what the client has of it.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Context {
+struct ListenContext {
     group: String,
     data_id: String,
     tenant: String,
@@ -244,10 +246,10 @@ struct Context {
     md5: String,
 }
 
-bean!(Context = Context::default();
+bean!(ListenContext = ListenContext::default();
     "dataId" => data_id, "group" => group, "tenant" => tenant, "md5" => md5);
 
-impl Context {
+impl ListenContext {
     /// The configuration as the client names it, which is how it is told.
     fn named(&self) -> ConfigKey {
         ConfigKey::new(&self.data_id, &self.group, &self.tenant)
@@ -256,11 +258,11 @@ impl Context {
 
 /// `ConfigBatchListenRequest`: listens to configurations until further notice, and answers those that the client has in
 /// another version.
-pub(super) async fn listen(request: Request<'_>) -> Answer {
-    let fields: Listening = request.fields()?;
+pub(super) async fn listen(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: ListenRequest = request.fields()?;
     let user = request.user().await?;
     let (configs, client) = (configs(request.client)?, request.client);
-    let labels = request.about.labels.with_tag(request.headers.get(labels::TAG).map_or("", String::as_str));
+    let labels = request.info.labels.with_tag(request.headers.get(labels::TAG).map_or("", String::as_str));
     let mut changed = Vec::new();
     for context in fields.contexts.0 {
         let named = context.named();
@@ -273,9 +275,9 @@ pub(super) async fn listen(request: Request<'_>) -> Answer {
         configs.for_requester(request.requester(user.as_ref())).check(&key, Action::Read)?;
         let probe = Probe::from([(key, context.md5.as_str().into())]);
         // The wait begins before the sums are compared, so that no change falls between the two.
-        let address = request.about.address.clone();
+        let address = request.info.address.clone();
         let Some(waiting) = configs.polls.wait(Protocol::Grpc, &probe, &address, &labels, client.asker) else {
-            return Err(Refusal::answer(SERVER_ERROR, "too many listeners are waiting"));
+            return Err(RequestError::regular(SERVER_ERROR, "too many listeners are waiting"));
         };
         if !configs.outdated(&probe, &address, &labels).is_empty() {
             changed.push(context);
@@ -324,6 +326,6 @@ pub(super) fn tell(client: &Client, named: &ConfigKey, is_repeated: bool) {
     let [data_id, group, tenant] = &named.parts();
     let mut fields = JsonBuffer::new();
     fields.fields(&ChangeNotification { data_id, group, tenant, module: "config" });
-    let subject = Subject::Config(named.clone());
+    let subject = PushSubject::Config(named.clone());
     client.outbox.ask(subject, "ConfigChangeNotifyRequest", &fields.into_bytes(), is_repeated);
 }

@@ -12,10 +12,10 @@ use tandem_java::jackson::bean;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Answer, INVALID_PARAM, List, Refusal, Request, config, success};
+use super::{BoundedList, ClientRequest, HandlerResult, INVALID_PARAM, RequestError, config, success};
 use crate::client::Client;
-use crate::outbox::Subject;
-use crate::patterns::{Keys, Kind, MATCHES_MAX, Matches, Pattern};
+use crate::outbox::PushSubject;
+use crate::watch_patterns::{MATCHES_MAX, MatchedKeys, SharedSearch, WatchKind, WatchPattern};
 
 pub(super) const SERVICES: &str = "NamingFuzzyWatchRequest";
 pub(super) const CONFIGS: &str = "ConfigFuzzyWatchRequest";
@@ -28,24 +28,24 @@ const WATCHES_MAX: usize = 100;
 /// Names in one message of a synchronisation.
 const BATCH: usize = 100;
 /// Messages that may be under way to the client. Further ones wait.
-const UNDER_WAY_MAX: usize = 32;
+const PENDING_MAX: usize = 32;
 /// Time between two searches while names keep changing. Watchers keep the same pace, so one search serves all.
 const PACE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Default)]
-struct Asked {
+struct FuzzyWatchRequest {
     pattern: String,
     kind: String,
-    received: List<String>,
+    received: BoundedList<String>,
     is_initializing: bool,
 }
 
-bean!(Asked = Asked::default();
+bean!(FuzzyWatchRequest = FuzzyWatchRequest::default();
     "groupKeyPattern" => pattern, "watchType" => kind, "receivedGroupKeys" => received,
     "initializing" => is_initializing, "isInitializing" => is_initializing);
 
 /// The names that the two kinds of messages have for the same things.
-struct Words {
+struct MessageVocabulary {
     module: &'static str,
     synchronisation: &'static str,
     change: &'static str,
@@ -60,9 +60,9 @@ struct Words {
     last_batch: usize,
 }
 
-fn words(kind: Kind) -> &'static Words {
+fn words(kind: WatchKind) -> &'static MessageVocabulary {
     match kind {
-        Kind::Services => &Words {
+        WatchKind::Services => &MessageVocabulary {
             module: "naming",
             synchronisation: "NamingFuzzyWatchSyncRequest",
             change: "NamingFuzzyWatchChangeNotifyRequest",
@@ -73,7 +73,7 @@ fn words(kind: Kind) -> &'static Words {
             removed: "DELETE_SERVICE",
             last_batch: 1,
         },
-        Kind::Configs => &Words {
+        WatchKind::Configs => &MessageVocabulary {
             module: "config",
             synchronisation: "ConfigFuzzyWatchSyncRequest",
             change: "ConfigFuzzyWatchChangeNotifyRequest",
@@ -89,7 +89,7 @@ fn words(kind: Kind) -> &'static Words {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Synchronisation<'a> {
+struct SyncMessage<'a> {
     module: &'a str,
     sync_type: &'a str,
     group_key_pattern: &'a str,
@@ -99,46 +99,49 @@ struct Synchronisation<'a> {
 }
 
 /// Begins or ends a watch. The client names the keys that it has, and is told the difference.
-pub(super) async fn watch(request: Request<'_>, kind: Kind) -> Answer {
-    let (fields, client): (Asked, _) = (request.fields()?, request.client);
+pub(super) async fn watch(request: ClientRequest<'_>, kind: WatchKind) -> HandlerResult {
+    let (fields, client): (FuzzyWatchRequest, _) = (request.fields()?, request.client);
     let invalid = || {
-        Refusal::answer(INVALID_PARAM, "a pattern must have the form namespace>>group>>name, and at most 2048 bytes")
+        RequestError::regular(
+            INVALID_PARAM,
+            "a pattern must have the form namespace>>group>>name, and at most 2048 bytes",
+        )
     };
-    let pattern = Pattern::parse(kind, &fields.pattern).ok_or_else(invalid)?;
+    let pattern = WatchPattern::parse(kind, &fields.pattern).ok_or_else(invalid)?;
     match fields.kind.as_str() {
         "WATCH" => request.permit(&pattern.resource(), Action::Read).await?,
         "CANCEL_WATCH" => {
             client.watch(pattern, None);
             return Ok(success());
         }
-        other => return Err(Refusal::answer(INVALID_PARAM, format!("Unsupported request type {other}"))),
+        other => return Err(RequestError::regular(INVALID_PARAM, format!("Unsupported request type {other}"))),
     };
     let mut revision = match kind {
-        Kind::Services => client.node.naming.read().names_revision(),
-        Kind::Configs => config::configs(client)?.cache.names_revision(),
+        WatchKind::Services => client.node.naming.read().names_revision(),
+        WatchKind::Configs => config::configs(client)?.cache.names_revision(),
     };
-    let matches = client.patterns.matches(&pattern).filter(|_| client.other_watches(&pattern) < WATCHES_MAX);
-    let matches = matches.ok_or_else(|| Refusal::answer(TOO_MANY_PATTERNS, "fuzzy watch pattern over limit"))?;
+    let matches = client.patterns.matches(&pattern).filter(|_| client.count_other_watches(&pattern) < WATCHES_MAX);
+    let matches = matches.ok_or_else(|| RequestError::regular(TOO_MANY_PATTERNS, "fuzzy watch pattern over limit"))?;
     let keys = matches.now(&client.node, &mut revision);
     let is_cut = keys.len() == MATCHES_MAX;
-    let watcher = Watcher { client: Arc::downgrade(client), words: words(kind), matches, revision };
+    let watcher = FuzzyWatcher { client: Arc::downgrade(client), words: words(kind), matches, revision };
     client.watch(pattern, Some(AbortOnDropHandle::new(tasks::spawn(async { _ = watcher.run(fields, keys).await }))));
     match is_cut {
-        true => Err(Refusal::answer(TOO_MANY_MATCHES, "fuzzy watch pattern matched count over limit")),
+        true => Err(RequestError::regular(TOO_MANY_MATCHES, "fuzzy watch pattern matched count over limit")),
         false => Ok(success()),
     }
 }
 
-struct Watcher {
+struct FuzzyWatcher {
     client: Weak<Client>,
-    words: &'static Words,
-    matches: Arc<Matches>,
+    words: &'static MessageVocabulary,
+    matches: Arc<SharedSearch>,
     revision: watch::Receiver<u64>,
 }
 
-impl Watcher {
+impl FuzzyWatcher {
     /// Tells the client of all changes from the keys that it has, until it is gone.
-    async fn run(mut self, asked: Asked, mut keys: Arc<Keys>) -> Option<()> {
+    async fn run(mut self, asked: FuzzyWatchRequest, mut keys: Arc<MatchedKeys>) -> Option<()> {
         self.synchronise(asked, &keys).await?;
         loop {
             self.revision.changed().await.ok()?;
@@ -152,11 +155,11 @@ impl Watcher {
         }
     }
 
-    async fn synchronise(&self, asked: Asked, keys: &Keys) -> Option<()> {
-        let Words { module, synchronisation, key, added, last_batch, .. } = *self.words;
-        let received: Keys = asked.received.0.into_iter().map(Arc::from).collect();
+    async fn synchronise(&self, asked: FuzzyWatchRequest, keys: &MatchedKeys) -> Option<()> {
+        let MessageVocabulary { module, synchronisation, key, added, last_batch, .. } = *self.words;
+        let received: MatchedKeys = asked.received.0.into_iter().map(Arc::from).collect();
         let new: Vec<_> = keys.difference(&received).collect();
-        let message = |sync_type, current_batch, batch: &[&Arc<str>]| Synchronisation {
+        let message = |sync_type, current_batch, batch: &[&Arc<str>]| SyncMessage {
             module,
             sync_type,
             group_key_pattern: &asked.pattern,
@@ -172,12 +175,12 @@ impl Watcher {
         self.removals(&received, keys).await?;
         if asked.is_initializing {
             let last = message("FINISH_FUZZY_WATCH_INIT_NOTIFY", last_batch, &[]);
-            self.send(synchronisation, &Synchronisation { total_batch: last_batch, ..last }).await?;
+            self.send(synchronisation, &SyncMessage { total_batch: last_batch, ..last }).await?;
         }
         Some(())
     }
 
-    async fn removals(&self, before: &Keys, now: &Keys) -> Option<()> {
+    async fn removals(&self, before: &MatchedKeys, now: &MatchedKeys) -> Option<()> {
         // A key that is missing from a list that was cut may still exist.
         for key in before.difference(now).filter(|_| now.len() < MATCHES_MAX) {
             self.change(key, self.words.removed).await?;
@@ -186,7 +189,7 @@ impl Watcher {
     }
 
     async fn change(&self, name: &str, what: &str) -> Option<()> {
-        let Words { module, change, key, change_type, .. } = *self.words;
+        let MessageVocabulary { module, change, key, change_type, .. } = *self.words;
         let fields =
             json!({"module": module, "syncType": "FUZZY_WATCH_RESOURCE_CHANGED", key: name, change_type: what});
         self.send(change, &fields).await
@@ -194,10 +197,10 @@ impl Watcher {
 
     async fn send(&self, kind: &'static str, fields: &impl Serialize) -> Option<()> {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
-        while self.client.upgrade()?.outbox.under_way() >= UNDER_WAY_MAX {
+        while self.client.upgrade()?.outbox.pending_count() >= PENDING_MAX {
             tokio::time::sleep(PACE / 25).await;
         }
-        self.client.upgrade()?.outbox.request(Subject::Watch(NUMBER.fetch_add(1, Ordering::Relaxed)), kind, fields);
+        self.client.upgrade()?.outbox.request(PushSubject::Watch(NUMBER.fetch_add(1, Ordering::Relaxed)), kind, fields);
         Some(())
     }
 }
@@ -205,7 +208,7 @@ impl Watcher {
 /// Reads these bytes as a request.
 #[cfg(any(feature = "fuzz", fuzzing))]
 pub(super) fn parse(json: &[u8]) {
-    if let Ok(asked) = tandem_java::jackson::read_bytes::<Asked>(json) {
-        let _ = Pattern::parse(Kind::Services, &asked.pattern).map(|pattern| pattern.resource());
+    if let Ok(asked) = tandem_java::jackson::read_bytes::<FuzzyWatchRequest>(json) {
+        let _ = WatchPattern::parse(WatchKind::Services, &asked.pattern).map(|pattern| pattern.resource());
     }
 }

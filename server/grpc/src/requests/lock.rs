@@ -11,9 +11,11 @@ use tandem_node::Node;
 use tandem_persistent::locks::{Holder, KEY_BYTES_MAX, LOCK_TYPE, Lease, LockOperation};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{Answer, INVALID_PARAM, NO_CODE, NOT_IMPLEMENTED, Refusal, Request, SERVER_ERROR, success_with};
+use super::{
+    ClientRequest, HandlerResult, INVALID_PARAM, NO_CODE, NOT_IMPLEMENTED, RequestError, SERVER_ERROR, success_with,
+};
 use crate::client::Client;
-use crate::waiters::Wish;
+use crate::lock_waiters::WaitRequest;
 
 pub(super) const OPERATION: &str = "LockOperationRequest";
 
@@ -69,37 +71,37 @@ struct LockResult {
 
 impl LockInstance {
     /// The owner, if the type has one.
-    fn checked_owner(&self, node: &Node) -> Result<Option<&str>, Refusal> {
-        let missing = || Refusal::answer(NO_CODE, "lockType or lockKey is null.");
+    fn checked_owner(&self, node: &Node) -> Result<Option<&str>, RequestError> {
+        let missing = || RequestError::regular(NO_CODE, "lockType or lockKey is null.");
         let (key, lock_type) = self.key.as_deref().zip(self.lock_type.as_deref()).ok_or_else(missing)?;
         let owner = self.owner.as_deref().unwrap_or_default();
         if [key, lock_type, owner].iter().any(|text| text.len() > KEY_BYTES_MAX) {
             let why = format!("the key, the type or the owner of the lock has more than {KEY_BYTES_MAX} bytes");
-            return Err(Refusal::answer(INVALID_PARAM, why));
+            return Err(RequestError::regular(INVALID_PARAM, why));
         }
         match lock_type {
             LOCK_TYPE => Ok(None),
             REENTRANT | NON_REENTRANT if owner.is_empty() => {
-                Err(Refusal::answer(INVALID_PARAM, format!("a lock of the type {lock_type} needs an owner")))
+                Err(RequestError::regular(INVALID_PARAM, format!("a lock of the type {lock_type} needs an owner")))
             }
             REENTRANT | NON_REENTRANT => match node.replication.obstacle_to_lock_owners(node) {
-                Some(why) => Err(Refusal::answer(NOT_IMPLEMENTED, why)),
+                Some(why) => Err(RequestError::regular(NOT_IMPLEMENTED, why)),
                 None => Ok(Some(owner)),
             },
-            _ => Err(Refusal::answer(NO_CODE, format!("lockType: {lock_type} is not exist."))),
+            _ => Err(RequestError::regular(NO_CODE, format!("lockType: {lock_type} is not exist."))),
         }
     }
 }
 
-pub(super) async fn operation(request: Request<'_>) -> Answer {
+pub(super) async fn operation(request: ClientRequest<'_>) -> HandlerResult {
     let (client, node) = (request.client, &request.client.node);
     if !node.replication.has_locks() {
-        return Err(Refusal::answer(NOT_IMPLEMENTED, "A cluster of Nacos 2.x has no locks."));
+        return Err(RequestError::regular(NOT_IMPLEMENTED, "A cluster of Nacos 2.x has no locks."));
     }
     let user = request.user().await?;
     let LockOperationRequest { action, lock } = request.fields()?;
-    let lock = lock.ok_or_else(|| Refusal::answer(INVALID_PARAM, "the request has no LockInstance"))?;
-    let unknown = || Refusal::answer(NO_CODE, "There is no Handler of such operations!");
+    let lock = lock.ok_or_else(|| RequestError::regular(INVALID_PARAM, "the request has no LockInstance"))?;
+    let unknown = || RequestError::regular(NO_CODE, "There is no Handler of such operations!");
     if !["ACQUIRE", "RELEASE", "RENEW", "CANCEL_WAIT"].contains(&action.as_str()) {
         return Err(unknown());
     }
@@ -113,7 +115,7 @@ pub(super) async fn operation(request: Request<'_>) -> Answer {
     }
     let mut holder = Holder {
         user: user.map(|user| user.name.clone()).unwrap_or_default(),
-        address: request.about.address.clone(),
+        address: request.info.address.clone(),
         connection: client.id.to_string(),
         owner: owner.map(str::to_owned),
         ..Holder::default()
@@ -135,27 +137,28 @@ pub(super) async fn operation(request: Request<'_>) -> Answer {
         _ => return Err(unknown()),
     };
     let depth = depth.map_err(refusal)?;
-    let of_owner = |owner| outcome_for_owner(Wish { client, key, lock_type, owner }, &action, lock.wait_time, depth);
+    let of_owner =
+        |owner| outcome_for_owner(WaitRequest { client, key, lock_type, owner }, &action, lock.wait_time, depth);
     let lock_result = owner.map(of_owner).transpose()?;
     if lock_result.as_ref().is_some_and(|result| result.wait_position.is_some()) {
         // A place at this node is of no use to a client that leaves it.
-        client.let_move().await;
+        client.wait_for_reconnect().await;
     }
     Ok(success_with(&LockOperationResponse { result: depth.is_some(), lock_result }))
 }
 
 /// Begins or ends the wait of an owner. `depth` is the result of its operation.
 fn outcome_for_owner(
-    wish: Wish<'_>,
+    wish: WaitRequest<'_>,
     action: &str,
     wait_ms: Option<i64>,
     depth: Option<u32>,
-) -> Result<LockResult, Refusal> {
+) -> Result<LockResult, RequestError> {
     let (waiters, mut wait_position) = (&wish.client.waiters, None);
     match (action, depth, wait_ms) {
         ("ACQUIRE", None, Some(wait_ms @ 1..)) => {
             let place = waiters.join(wish, Duration::from_millis(wait_ms.unsigned_abs()));
-            wait_position = Some(place.map_err(|why| Refusal::answer(INVALID_PARAM, why))?);
+            wait_position = Some(place.map_err(|why| RequestError::regular(INVALID_PARAM, why))?);
         }
         ("ACQUIRE" | "CANCEL_WAIT", ..) => waiters.leave(wish),
         _ => {}
@@ -165,19 +168,19 @@ fn outcome_for_owner(
     Ok(LockResult { success: depth.is_some(), reentrant_count: depth.unwrap_or(0), wait_position, error_message })
 }
 
-fn refusal(error: NamingError) -> Refusal {
+fn refusal(error: NamingError) -> RequestError {
     match error {
         // After an `ErrorResponse` the Java client would repeat the operation, whose outcome may be unknown.
-        NamingError::Nacos(_, why) => Refusal::answer(SERVER_ERROR, why),
+        NamingError::Nacos(_, why) => RequestError::regular(SERVER_ERROR, why),
         error => error.into(),
     }
 }
 
 /// How often the lock is held after an operation. `None` if its state does not admit the operation.
-type Depth = Result<Option<u32>, NamingError>;
+type HoldCount = Result<Option<u32>, NamingError>;
 
 /// Takes a lock. Other nodes count its time from their entry. If this node was slow, that time may be over, so it renews the lock.
-async fn acquire(node: &Node, key: &str, operation: fn(Lease) -> LockOperation, lease: Lease) -> Depth {
+async fn acquire(node: &Node, key: &str, operation: fn(Lease) -> LockOperation, lease: Lease) -> HoldCount {
     let began = Instant::now();
     let depth = node.replication.lock(node, key, &operation(lease.clone())).await?;
     if depth.is_some() && began.elapsed() > PROMPT {
@@ -187,7 +190,7 @@ async fn acquire(node: &Node, key: &str, operation: fn(Lease) -> LockOperation, 
 }
 
 /// Renews the lock of an owner. After one failure the Java client never renews it again, so this outlasts a change of the leader.
-async fn renew(node: &Node, key: &str, lease: Lease) -> Depth {
+async fn renew(node: &Node, key: &str, lease: Lease) -> HoldCount {
     let operation = LockOperation::Renew(lease);
     let deadline = Instant::now() + RENEWAL_MAX;
     let mut cause = "the cluster has not confirmed the renewal in time".to_owned();
@@ -203,7 +206,7 @@ async fn renew(node: &Node, key: &str, lease: Lease) -> Depth {
 }
 
 /// Releases a lock that a client holds, or that it has held over a connection that has ended.
-async fn release(client: &Client, key: &str, holder: Holder) -> Depth {
+async fn release(client: &Client, key: &str, holder: Holder) -> HoldCount {
     let node = &client.node;
     let depth = node.replication.lock(node, key, &LockOperation::release(holder.clone())).await?;
     if depth.is_some() {

@@ -28,9 +28,9 @@ use tandem_naming::json::JsonBuffer;
 use tandem_naming_service::rules::Rejection;
 use tandem_node::large_requests;
 
-use super::client::{About, Client};
-use super::outbox::Subject;
-use super::patterns::Kind;
+use super::client::{Client, ClientInfo};
+use super::outbox::PushSubject;
+use super::watch_patterns::WatchKind;
 
 /// Maximum number of instances or configurations in one request.
 const LIST_MAX: usize = 10_000;
@@ -54,7 +54,7 @@ const NO_CODE: u16 = 0;
 const HEALTH_CHECK: &str = "HealthCheckRequest";
 
 /// Every request with the type of its answer.
-const ANSWERS: [(&str, &str); 23] = [
+const RESPONSE_TYPES: [(&str, &str); 23] = [
     ("ServerCheckRequest", "ServerCheckResponse"),
     (HEALTH_CHECK, "HealthCheckResponse"),
     ("InstanceRequest", "InstanceResponse"),
@@ -84,16 +84,16 @@ const ANSWERS: [(&str, &str); 23] = [
 const NOT_OFFERED: [&str; 4] = ["Mcp", "Agent", "Prompt", "Skill"];
 
 /// The type of the answer to a request. `None` if no Nacos knows the request.
-fn answer_to(request: &str) -> Option<&'static str> {
-    let usual = ANSWERS.iter().find(|(known, _)| *known == request).map(|(_, answer)| *answer);
+fn response_type_of(request: &str) -> Option<&'static str> {
+    let usual = RESPONSE_TYPES.iter().find(|(known, _)| *known == request).map(|(_, answer)| *answer);
     // Every client can read this type, and looks at the result before it expects its own.
     usual.or_else(|| NOT_OFFERED.iter().any(|word| request.contains(word)).then_some("HealthCheckResponse"))
 }
 
 /// A request that is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Refusal {
-    form: Form,
+pub(super) struct RequestError {
+    form: ErrorForm,
     code: u16,
     message: String,
 }
@@ -101,80 +101,84 @@ pub(super) struct Refusal {
 /// How official nodes answer a refusal. After an `ErrorResponse` the Java client moves to another node, so what only Tandem
 /// rejects gets the usual answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Form {
+enum ErrorForm {
     /// An `ErrorResponse` of the port itself.
     Port,
     /// An `ErrorResponse` for an exception of the handler, with the code as its result.
     Thrown,
     /// The usual answer, with an error in it.
-    Answer,
+    Regular,
 }
 
-impl Refusal {
+impl RequestError {
     fn port(code: u16, message: &str) -> Self {
-        Refusal { form: Form::Port, code, message: message.to_owned() }
+        RequestError { form: ErrorForm::Port, code, message: message.to_owned() }
     }
 
     fn thrown(code: u16, message: impl Into<String>) -> Self {
-        Refusal { form: Form::Thrown, code, message: message.into() }
+        RequestError { form: ErrorForm::Thrown, code, message: message.into() }
     }
 
-    fn answer(code: u16, message: impl Into<String>) -> Self {
-        Refusal { form: Form::Answer, code, message: message.into() }
+    fn regular(code: u16, message: impl Into<String>) -> Self {
+        RequestError { form: ErrorForm::Regular, code, message: message.into() }
     }
 }
 
-impl From<NamingError> for Refusal {
+impl From<NamingError> for RequestError {
     fn from(error: NamingError) -> Self {
         match &error {
-            NamingError::Illegal(message) => Refusal::answer(INVALID_PARAM, message),
-            NamingError::Nacos(code @ ..SERVER_ERROR, message) => Refusal::answer(*code, message),
-            NamingError::Nacos(code, message) => Refusal::thrown(*code, message),
-            NamingError::NeedsConsensus(_) => Refusal::thrown(SERVER_ERROR, error.to_string()),
-            NamingError::Internal(_) => Refusal::answer(SERVER_ERROR, error.to_string()),
+            NamingError::Illegal(message) => RequestError::regular(INVALID_PARAM, message),
+            NamingError::Nacos(code @ ..SERVER_ERROR, message) => RequestError::regular(*code, message),
+            NamingError::Nacos(code, message) => RequestError::thrown(*code, message),
+            NamingError::NeedsConsensus(_) => RequestError::thrown(SERVER_ERROR, error.to_string()),
+            NamingError::Internal(_) => RequestError::regular(SERVER_ERROR, error.to_string()),
         }
     }
 }
 
-impl From<Rejection> for Refusal {
+impl From<Rejection> for RequestError {
     fn from(rejection: Rejection) -> Self {
         match rejection {
-            Rejection::Parameter(message) => Refusal::answer(INVALID_PARAM, format!("Param check invalid:{message}")),
-            Rejection::Instance(_) | Rejection::Kind(_) => Refusal::thrown(INVALID_PARAM, rejection.to_string()),
-            Rejection::MixedCluster(message) => Refusal::answer(INVALID_PARAM, message),
+            Rejection::Parameter(message) => {
+                RequestError::regular(INVALID_PARAM, format!("Param check invalid:{message}"))
+            }
+            Rejection::Instance(_) | Rejection::WatchKind(_) => {
+                RequestError::thrown(INVALID_PARAM, rejection.to_string())
+            }
+            Rejection::MixedCluster(message) => RequestError::regular(INVALID_PARAM, message),
             Rejection::Failed(error) => error.into(),
         }
     }
 }
 
-impl From<Denied> for Refusal {
+impl From<Denied> for RequestError {
     fn from(denied: Denied) -> Self {
         let code = if denied.is_undecided() { SERVER_ERROR } else { NO_RIGHT };
-        Refusal::answer(code, denied.to_string())
+        RequestError::regular(code, denied.to_string())
     }
 }
 
-impl From<ConfigError> for Refusal {
+impl From<ConfigError> for RequestError {
     fn from(error: ConfigError) -> Self {
         let code = if matches!(error, ConfigError::Illegal(_)) { INVALID_PARAM } else { SERVER_ERROR };
-        Refusal::answer(code, error.to_string())
+        RequestError::regular(code, error.to_string())
     }
 }
 
-impl From<AccessError> for Refusal {
+impl From<AccessError> for RequestError {
     fn from(error: AccessError) -> Self {
         error.convert()
     }
 }
 
-impl From<DatabaseError> for Refusal {
+impl From<DatabaseError> for RequestError {
     fn from(error: DatabaseError) -> Self {
         ConfigError::from(error).into()
     }
 }
 
 /// An answer that is being written: the fields that all answers have, to which a handler adds its own.
-type Answer = Result<JsonBuffer, Refusal>;
+type HandlerResult = Result<JsonBuffer, RequestError>;
 
 fn success() -> JsonBuffer {
     let mut json = JsonBuffer::new();
@@ -208,17 +212,17 @@ struct ErrorResponse {
 }
 
 /// A request of a client whose connection is set up.
-struct Request<'a> {
+struct ClientRequest<'a> {
     client: &'a Arc<Client>,
-    about: &'a About,
+    info: &'a ClientInfo,
     headers: &'a HashMap<String, String>,
     json: &'a [u8],
 }
 
-impl Request<'_> {
+impl ClientRequest<'_> {
     /// Reads the fields of the request.
-    fn fields<'de, T: Jackson<'de>>(&'de self) -> Result<T, Refusal> {
-        jackson::read_bytes(self.json).map_err(|error| Refusal::answer(INVALID_PARAM, error.to_string()))
+    fn fields<'de, T: Jackson<'de>>(&'de self) -> Result<T, RequestError> {
+        jackson::read_bytes(self.json).map_err(|error| RequestError::regular(INVALID_PARAM, error.to_string()))
     }
 
     /// The credentials in the headers.
@@ -234,7 +238,7 @@ impl Request<'_> {
     }
 
     /// The user with the token in the headers. `None` if callers need not log in.
-    async fn user(&self) -> Result<Option<User>, Refusal> {
+    async fn user(&self) -> Result<Option<User>, RequestError> {
         let node = &self.client.node;
         let credentials = self.credentials();
         if !node.needs_login() {
@@ -242,18 +246,18 @@ impl Request<'_> {
                 .token
                 .filter(|token| token.len() <= TOKEN_BYTES_MAX)
                 .into_iter()
-                .for_each(|token| self.client.showed(token));
+                .for_each(|token| self.client.note_unchecked_token(token));
             return Ok(None);
         }
         if credentials.token.is_none() && credentials.login.is_none() {
             audit::denied("request", "gRPC", "no credentials");
         }
         let user = node.auth()?.identify(credentials).await?;
-        self.client.logged_in(&user);
+        self.client.note_user(&user);
         Ok(Some(user))
     }
 
-    /// The sender of the request, given the result of [`Request::user`].
+    /// The sender of the request, given the result of [`ClientRequest::user`].
     fn requester<'u>(&self, user: Option<&'u User>) -> Requester<'u> {
         match user {
             None if self.client.node.needs_operator_login() => Requester::OpenClient(None),
@@ -262,23 +266,23 @@ impl Request<'_> {
     }
 
     /// Checks the permission for a resource, if callers must log in.
-    async fn permit(&self, resource: &str, action: Action) -> Result<(), Refusal> {
+    async fn permit(&self, resource: &str, action: Action) -> Result<(), RequestError> {
         Ok(self.user().await?.map_or(Ok(()), |user| user.check(resource, action))?)
     }
 }
 
 /// Answers a request. Returns the type of the answer, and its JSON.
 pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'static str, Vec<u8>) {
-    let kind = answer_to(&received.kind);
+    let kind = response_type_of(&received.kind);
     let work = dispatch(client, received, kind.is_some());
     let measured = metrics::GrpcRequest::begin();
     let result = client.node.audit().scope("grpc", Some(client.asker.address), "", work).await;
     // Clients could invent any number of types.
-    let class = ANSWERS.iter().find(|(known, _)| *known == received.kind).map_or("Other", |(known, _)| known);
+    let class = RESPONSE_TYPES.iter().find(|(known, _)| *known == received.kind).map_or("Other", |(known, _)| known);
     // A client that has the present prompt is told so by an error.
     measured.end(class, result.as_ref().err().map(|refusal| refusal.code).filter(|code| *code != NOT_MODIFIED));
-    if let Err(Refusal { code: NO_CODE | NO_HANDLER | NOT_IMPLEMENTED, message, .. }) = &result {
-        let version = client.about().map(|about| about.version.clone()).unwrap_or_default();
+    if let Err(RequestError { code: NO_CODE | NO_HANDLER | NOT_IMPLEMENTED, message, .. }) = &result {
+        let version = client.info().map(|info| info.version.clone()).unwrap_or_default();
         client.node.lacking_requests.note(&format!("{}: {message}", received.kind), &version);
     }
     match result {
@@ -286,22 +290,22 @@ pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'stat
             json.raw("}");
             (kind.unwrap_or("ErrorResponse"), json.into_bytes())
         }
-        Err(Refusal { form, code, message }) => {
-            let result_code = if form == Form::Thrown { code } else { SERVER_ERROR };
-            let of_query = (form == Form::Answer && received.kind == config::QUERY).then(Default::default);
+        Err(RequestError { form, code, message }) => {
+            let result_code = if form == ErrorForm::Thrown { code } else { SERVER_ERROR };
+            let of_query = (form == ErrorForm::Regular && received.kind == config::QUERY).then(Default::default);
             let response = ErrorResponse { result_code, error_code: code, message, success: false, of_query };
-            (kind.filter(|_| form == Form::Answer).unwrap_or("ErrorResponse"), jackson::to_vec(&response))
+            (kind.filter(|_| form == ErrorForm::Regular).unwrap_or("ErrorResponse"), jackson::to_vec(&response))
         }
     }
 }
 
-async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> Answer {
+async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> HandlerResult {
     if !client.node.serves_clients() {
         if received.kind == lock::OPERATION {
-            client.let_move().await;
+            client.wait_for_reconnect().await;
         }
         let why = client.node.shedding().map(|why| format!("Use another server: {why}"));
-        return Err(Refusal::port(
+        return Err(RequestError::port(
             INVALID_SERVER_STATUS,
             why.as_deref().unwrap_or("Server is starting,please try later."),
         ));
@@ -311,20 +315,20 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         return Ok(success_with(&ServerCheckResponse { connection_id: &client.id, support_ability_negotiation: true }));
     }
     if !is_known {
-        return Err(Refusal::port(NO_HANDLER, "RequestHandler Not Found"));
+        return Err(RequestError::port(NO_HANDLER, "RequestHandler Not Found"));
     }
-    let Some(about) = client.about_after_set_up().await else {
-        return Err(Refusal::port(UN_REGISTER, "Connection is unregistered."));
+    let Some(info) = client.info_after_set_up().await else {
+        return Err(RequestError::port(UN_REGISTER, "Connection is unregistered."));
     };
     client.heard();
     // Parsed, a list of many small values takes a multiple of its text. Only contents are large by nature.
     let bytes_max = client.node.settings.limits.parameter_bytes;
     if kind != config::PUBLISH && received.json.len() > bytes_max {
-        return Err(Refusal::answer(INVALID_PARAM, format!("the request has more than {bytes_max} bytes")));
+        return Err(RequestError::regular(INVALID_PARAM, format!("the request has more than {bytes_max} bytes")));
     }
-    let request = Request { client, about: &about, headers: &received.headers, json: &received.json };
+    let request = ClientRequest { client, info: &info, headers: &received.headers, json: &received.json };
     // Boxed, because the largest work takes 16 KiB, and signs of life need none of it.
-    let mut work: BoxFuture<'_, Answer> = match kind {
+    let mut work: BoxFuture<'_, HandlerResult> = match kind {
         HEALTH_CHECK => return Ok(success()),
         "InstanceRequest" => Box::pin(naming::instance(request)),
         "BatchInstanceRequest" => Box::pin(naming::batch(request)),
@@ -336,8 +340,8 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         config::PUBLISH => Box::pin(config::publish(request)),
         config::REMOVE => Box::pin(config::remove(request)),
         config::LISTEN => Box::pin(config::listen(request)),
-        fuzzy_watch::SERVICES => Box::pin(fuzzy_watch::watch(request, Kind::Services)),
-        fuzzy_watch::CONFIGS => Box::pin(fuzzy_watch::watch(request, Kind::Configs)),
+        fuzzy_watch::SERVICES => Box::pin(fuzzy_watch::watch(request, WatchKind::Services)),
+        fuzzy_watch::CONFIGS => Box::pin(fuzzy_watch::watch(request, WatchKind::Configs)),
         ai::RELEASE_SERVER => Box::pin(ai::release_server(request)),
         ai::QUERY_SERVER => Box::pin(ai::query_server(request)),
         ai::SERVER_ENDPOINT => Box::pin(ai::server_endpoint(request)),
@@ -348,34 +352,34 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         lock::OPERATION => Box::pin(lock::operation(request)),
         _ => {
             let why = "Of the AI registries, this server offers only the requests of Nacos 3.2.";
-            return Err(Refusal::answer(NOT_IMPLEMENTED, why));
+            return Err(RequestError::regular(NOT_IMPLEMENTED, why));
         }
     };
     // A large request has had its turn already, and must not leave the thread that it was given.
-    if large_requests::is_large(received.json.len()) { work.await } else { client.turns.start(work.as_mut()).await }
+    if large_requests::is_large(received.json.len()) { work.await } else { client.scheduler.start(work.as_mut()).await }
 }
 
 /// Sends a client the postponed lists for which there is room now.
 pub(super) fn resume(client: &Client) {
-    client.outbox.resumable().iter().for_each(|id| naming::tell(client, id, false));
+    client.outbox.postponed_lists_that_fit().iter().for_each(|id| naming::tell(client, id, false));
 }
 
 /// Tells a client once more what it did not acknowledge.
-pub(super) fn repeat(client: &Arc<Client>, subject: Subject) {
+pub(super) fn repeat(client: &Arc<Client>, subject: PushSubject) {
     match &subject {
-        Subject::Service(id) => naming::tell(client, id, true),
-        Subject::Config(key) => config::tell(client, key, true),
+        PushSubject::Service(id) => naming::tell(client, id, true),
+        PushSubject::Config(key) => config::tell(client, key, true),
         // A client that answers nothing is dropped for its silence.
-        Subject::Connection(_) | Subject::Watch(_) | Subject::Lock(_) => {}
+        PushSubject::Connection(_) | PushSubject::Watch(_) | PushSubject::Lock(_) => {}
     }
 }
 
 /// Reads these bytes as every kind of request.
 #[cfg(any(feature = "fuzz", fuzzing))]
 pub(super) fn parse(json: &[u8]) {
-    let _ = jackson::read_bytes::<naming::Asked>(json);
-    let _ = jackson::read_bytes::<config::Asked>(json);
-    let _ = jackson::read_bytes::<config::Listening>(json);
+    let _ = jackson::read_bytes::<naming::NamingRequest>(json);
+    let _ = jackson::read_bytes::<config::ConfigRequest>(json);
+    let _ = jackson::read_bytes::<config::ListenRequest>(json);
     fuzzy_watch::parse(json);
     ai::parse(json);
     let _ = jackson::read_bytes::<lock::LockOperationRequest>(json);
@@ -383,29 +387,29 @@ pub(super) fn parse(json: &[u8]) {
 
 /// A list of limited length.
 #[derive(Debug)]
-struct List<T>(Vec<T>);
+struct BoundedList<T>(Vec<T>);
 
-impl<T> Default for List<T> {
+impl<T> Default for BoundedList<T> {
     fn default() -> Self {
-        List(Vec::new())
+        BoundedList(Vec::new())
     }
 }
 
-impl<'de, T: Jackson<'de>> Jackson<'de> for List<T> {
+impl<'de, T: Jackson<'de>> Jackson<'de> for BoundedList<T> {
     fn read<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
         struct Items<T>(PhantomData<T>);
         impl<'de, T: Jackson<'de>> Visitor<'de> for Items<T> {
-            type Value = List<T>;
+            type Value = BoundedList<T>;
 
             fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
                 write!(formatter, "an array of at most {LIST_MAX} values")
             }
 
-            fn visit_unit<E: Error>(self) -> Result<List<T>, E> {
-                Ok(List::default())
+            fn visit_unit<E: Error>(self) -> Result<BoundedList<T>, E> {
+                Ok(BoundedList::default())
             }
 
-            fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<List<T>, A::Error> {
+            fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<BoundedList<T>, A::Error> {
                 let mut list = Vec::new();
                 while let Some(Lenient(item)) = items.next_element()? {
                     if list.len() == LIST_MAX {
@@ -413,7 +417,7 @@ impl<'de, T: Jackson<'de>> Jackson<'de> for List<T> {
                     }
                     list.push(item);
                 }
-                Ok(List(list))
+                Ok(BoundedList(list))
             }
         }
         json.deserialize_any(Items(PhantomData))

@@ -16,9 +16,11 @@ use tandem_naming::read::service_names::{self, Query};
 use tandem_naming_service::{permitted, rules};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Answer, INVALID_PARAM, List, Refusal, Request, SERVER_ERROR, success, success_with};
+use super::{
+    BoundedList, ClientRequest, HandlerResult, INVALID_PARAM, RequestError, SERVER_ERROR, success, success_with,
+};
 use crate::client::Client;
-use crate::outbox::Subject;
+use crate::outbox::PushSubject;
 
 const REGISTER: &str = "registerInstance";
 const DEREGISTER: &str = "deregisterInstance";
@@ -26,7 +28,7 @@ const REGISTER_ALL: &str = "batchRegisterInstance";
 
 /// Time from a subscription to the push that follows it. Java clients filter the list of the response in place, and only
 /// this push restores it. It must therefore come after they have handled the response.
-const FOLLOWING_PUSH: Duration = Duration::from_millis(500);
+const FIRST_PUSH_DELAY: Duration = Duration::from_millis(500);
 
 /// The version of the Rust SDK begins so. Its blocking binding for Python keeps the interpreter's lock during a call, and a
 /// listener waits for that lock on the only thread that could end the call. So it must not hear of its own change at once.
@@ -34,13 +36,13 @@ const RUST_SDK: &str = "Nacos-Rust-Client";
 
 /// The fields of all requests about services and instances.
 #[derive(Debug, Default)]
-pub(super) struct Asked {
+pub(super) struct NamingRequest {
     namespace: String,
     service_name: String,
     group_name: String,
     kind: String,
     instance: Option<Instance>,
-    instances: Option<List<Instance>>,
+    instances: Option<BoundedList<Instance>>,
     is_subscribe: bool,
     /// Of a subscription.
     clusters: String,
@@ -52,18 +54,18 @@ pub(super) struct Asked {
     selector: String,
 }
 
-bean!(Asked = Asked::default();
+bean!(NamingRequest = NamingRequest::default();
     "namespace" => namespace, "serviceName" => service_name, "groupName" => group_name, "type" => kind,
     "instance" => instance, "instances" => instances, "subscribe" => is_subscribe, "clusters" => clusters,
     "cluster" => cluster, "healthyOnly" => is_healthy_only, "pageNo" => page, "pageSize" => page_size,
     "selector" => selector);
 
-impl Asked {
+impl NamingRequest {
     /// The service, after the check of the permission for it.
-    async fn service(&self, request: &Request<'_>, action: Action) -> Result<ServiceId, Refusal> {
+    async fn service(&self, request: &ClientRequest<'_>, action: Action) -> Result<ServiceId, RequestError> {
         let (namespace, group) = (rules::namespace(&self.namespace), rules::group(&self.group_name));
         let user = request.user().await?;
-        if action == Action::Write && request.about.version.starts_with(RUST_SDK) {
+        if action == Action::Write && request.info.version.starts_with(RUST_SDK) {
             request.client.outbox.hold_lists();
         }
         Ok(permitted::checked(
@@ -90,14 +92,14 @@ fn answer_with_type(kind: &str) -> JsonBuffer {
     success_with(&InstanceResponse { r#type: kind })
 }
 
-fn unsupported(kind: &str) -> Refusal {
-    Refusal::thrown(INVALID_PARAM, format!("Unsupported request type {kind}"))
+fn unsupported(kind: &str) -> RequestError {
+    RequestError::thrown(INVALID_PARAM, format!("Unsupported request type {kind}"))
 }
 
 /// `InstanceRequest`. A client has one instance in a service: registering another one replaces it, and deregistering any
 /// one removes it.
-pub(super) async fn instance(request: Request<'_>) -> Answer {
-    let fields: Asked = request.fields()?;
+pub(super) async fn instance(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: NamingRequest = request.fields()?;
     let id = fields.service(&request, Action::Write).await?;
     let session = &request.client.session;
     match fields.kind.as_str() {
@@ -109,21 +111,22 @@ pub(super) async fn instance(request: Request<'_>) -> Answer {
 }
 
 /// `BatchInstanceRequest`: replaces all instances of the client in a service.
-pub(super) async fn batch(request: Request<'_>) -> Answer {
-    let fields: Asked = request.fields()?;
+pub(super) async fn batch(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: NamingRequest = request.fields()?;
     let id = fields.service(&request, Action::Write).await?;
     if fields.kind != REGISTER_ALL {
         return Err(unsupported(&fields.kind));
     }
     // An empty list removes the instances of the client, which a forgotten one must not.
-    let instances = fields.instances.ok_or_else(|| Refusal::answer(INVALID_PARAM, "Param 'instances' is required."))?;
+    let instances =
+        fields.instances.ok_or_else(|| RequestError::regular(INVALID_PARAM, "Param 'instances' is required."))?;
     request.client.session.register(id, instances.0).await?;
     Ok(answer_with_type(&fields.kind))
 }
 
 /// `PersistentInstanceRequest`. No connection holds such an instance.
-pub(super) async fn persistent(request: Request<'_>) -> Answer {
-    let fields: Asked = request.fields()?;
+pub(super) async fn persistent(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: NamingRequest = request.fields()?;
     let id = fields.service(&request, Action::Write).await?;
     let (naming, given) = (&request.client.node.naming, fields.instance.unwrap_or_default());
     match fields.kind.as_str() {
@@ -135,17 +138,17 @@ pub(super) async fn persistent(request: Request<'_>) -> Answer {
 }
 
 /// `SubscribeServiceRequest`.
-pub(super) async fn subscribe(request: Request<'_>) -> Answer {
-    let fields: Asked = request.fields()?;
+pub(super) async fn subscribe(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: NamingRequest = request.fields()?;
     let (id, client) = (fields.service(&request, Action::Read).await?, request.client);
     client.node.naming.check_clusters(&fields.clusters)?;
     // Subscribed before the list is read, so that no change falls between the two.
     if !fields.is_subscribe {
-        client.unsubscribe(request.about, &id);
-    } else if client.subscribe(request.about, &id, &fields.clusters) {
+        client.unsubscribe(request.info, &id);
+    } else if client.subscribe(request.info, &id, &fields.clusters) {
         client.follow(&id, Some(push_soon(client, &id)));
     } else {
-        return Err(Refusal::thrown(SERVER_ERROR, "this node has too many subscribers"));
+        return Err(RequestError::thrown(SERVER_ERROR, "this node has too many subscribers"));
     }
     let mut json = success();
     json.raw(",\"message\":\"success\"");
@@ -153,8 +156,8 @@ pub(super) async fn subscribe(request: Request<'_>) -> Answer {
 }
 
 /// `ServiceQueryRequest`.
-pub(super) async fn query(request: Request<'_>) -> Answer {
-    let fields: Asked = request.fields()?;
+pub(super) async fn query(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: NamingRequest = request.fields()?;
     let id = fields.service(&request, Action::Read).await?;
     request.client.node.naming.check_clusters(&fields.cluster)?;
     Ok(with_list(success(), request.client, &id, &fields.cluster, fields.is_healthy_only))
@@ -175,7 +178,7 @@ fn write_list(json: &mut JsonBuffer, client: &Client, id: &ServiceId, clusters: 
 fn push_soon(client: &Arc<Client>, id: &ServiceId) -> AbortOnDropHandle<()> {
     let (client, id) = (Arc::downgrade(client), id.clone());
     AbortOnDropHandle::new(tasks::spawn(async move {
-        tokio::time::sleep(FOLLOWING_PUSH).await;
+        tokio::time::sleep(FIRST_PUSH_DELAY).await;
         if let Some(client) = client.upgrade() {
             client.node.pushes.sent();
             tell(&client, &id, false);
@@ -186,7 +189,9 @@ fn push_soon(client: &Arc<Client>, id: &ServiceId) -> AbortOnDropHandle<()> {
 
 /// Sends the present list of a service to a subscriber. `is_repeated` means that it did not acknowledge an earlier one.
 pub(super) fn tell(client: &Client, id: &ServiceId, is_repeated: bool) {
-    let Some(clusters) = client.subscription(id) else { return client.outbox.forget(&Subject::Service(id.clone())) };
+    let Some(clusters) = client.subscription(id) else {
+        return client.outbox.forget(&PushSubject::Service(id.clone()));
+    };
     client.outbox.list(id, is_repeated, || {
         let mut list = JsonBuffer::new();
         write_list(&mut list, client, id, &clusters, false);
@@ -195,8 +200,8 @@ pub(super) fn tell(client: &Client, id: &ServiceId, is_repeated: bool) {
 }
 
 /// `ServiceListRequest`.
-pub(super) async fn list(request: Request<'_>) -> Answer {
-    let fields: Asked = request.fields()?;
+pub(super) async fn list(request: ClientRequest<'_>) -> HandlerResult {
+    let fields: NamingRequest = request.fields()?;
     let user = request.user().await?;
     request.client.node.naming.check_parameter(Parameter::Group, &fields.group_name)?;
     let query = Query {

@@ -17,11 +17,11 @@ const PORTION_BYTES: usize = 4 * 1024;
 
 /// The bytes of the current portion.
 #[derive(Default)]
-pub(crate) struct Intake(Arc<AtomicUsize>);
+pub(crate) struct ReadLimit(Arc<AtomicUsize>);
 
-impl Intake {
-    pub(crate) fn limit<S>(&self, stream: S) -> Portioned<S> {
-        Portioned { stream, read: Arc::clone(&self.0) }
+impl ReadLimit {
+    pub(crate) fn limit<S>(&self, stream: S) -> LimitedReader<S> {
+        LimitedReader { stream, read: Arc::clone(&self.0) }
     }
 
     /// Begins the next portion. Must be called whenever no call is left to accept: only this wakes a reader that was stopped.
@@ -33,12 +33,12 @@ impl Intake {
 }
 
 /// Wraps a stream. Reads return `Pending` at the end of a portion.
-pub(crate) struct Portioned<S> {
+pub(crate) struct LimitedReader<S> {
     stream: S,
     read: Arc<AtomicUsize>,
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Portioned<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for LimitedReader<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -54,7 +54,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Portioned<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Portioned<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for LimitedReader<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
@@ -103,16 +103,16 @@ mod tests {
         let wakes = Arc::new(Wakes::default());
         let waker = Waker::from(Arc::clone(&wakes));
         let burst: Vec<u8> = (0..=255).cycle().take(10 * PORTION_BYTES).collect();
-        let intake = Intake::default();
-        let (mut stream, mut read) = (intake.limit(burst.as_slice()), Vec::new());
+        let read_limit = ReadLimit::default();
+        let (mut stream, mut read) = (read_limit.limit(burst.as_slice()), Vec::new());
         let mut buffer = [0; PORTION_BYTES / 2];
         for portion in 1..=10 {
             while let Some(count) = stream.read(&mut buffer).now_or_never() {
                 read.extend_from_slice(&buffer[..count.unwrap()]);
             }
             assert_eq!(read, burst[..portion * PORTION_BYTES]);
-            intake.allow_more(&Context::from_waker(&waker));
-            intake.allow_more(&Context::from_waker(&waker));
+            read_limit.allow_more(&Context::from_waker(&waker));
+            read_limit.allow_more(&Context::from_waker(&waker));
             assert_eq!(wakes.0.load(Relaxed), portion);
         }
     }

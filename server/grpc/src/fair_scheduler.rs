@@ -29,40 +29,40 @@ thread_local! {
 
 /// The turns of all addresses that have a connection.
 #[derive(Debug, Default)]
-pub(crate) struct TurnsByAddress(Mutex<HashMap<IpAddr, Arc<Turns>>>);
+pub(crate) struct FairScheduler(Mutex<HashMap<IpAddr, Arc<AddressScheduler>>>);
 
-impl TurnsByAddress {
-    pub(crate) fn of(&self, address: IpAddr) -> Arc<Turns> {
+impl FairScheduler {
+    pub(crate) fn of(&self, address: IpAddr) -> Arc<AddressScheduler> {
         let mut all = self.0.lock();
         if all.len() == all.capacity() {
-            all.retain(|_, turns| Arc::strong_count(turns) > 1);
+            all.retain(|_, scheduler| Arc::strong_count(scheduler) > 1);
             let kept = all.len();
             all.reserve(kept);
         }
-        Arc::clone(all.entry(address).or_insert_with(Turns::new))
+        Arc::clone(all.entry(address).or_insert_with(AddressScheduler::new))
     }
 }
 
 /// The turns of one address. While it is busy, it may use half of the worker threads at a time.
 #[derive(Debug)]
-pub(crate) struct Turns {
+pub(crate) struct AddressScheduler {
     threads: Semaphore,
-    used: Mutex<Used>,
+    used: Mutex<CpuUsage>,
 }
 
 /// The time that the work of an address has taken.
 #[derive(Debug)]
-struct Used {
+struct CpuUsage {
     window_began: Instant,
     in_window: Duration,
     in_slice: Duration,
 }
 
-impl Turns {
+impl AddressScheduler {
     fn new() -> Arc<Self> {
         let threads = Handle::current().metrics().num_workers().div_ceil(2);
-        let used = Used { window_began: Instant::now(), in_window: Duration::ZERO, in_slice: Duration::ZERO };
-        Arc::new(Turns { threads: Semaphore::new(threads), used: Mutex::new(used) })
+        let used = CpuUsage { window_began: Instant::now(), in_window: Duration::ZERO, in_slice: Duration::ZERO };
+        Arc::new(AddressScheduler { threads: Semaphore::new(threads), used: Mutex::new(used) })
     }
 
     /// Starts work in a turn. After its first wait it needs no turn, because it may hold locks that other clients need.
@@ -129,14 +129,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_client_overtakes_the_queue_of_a_busy_address() {
-        let (all, order) = (TurnsByAddress::default(), Arc::new(Mutex::new(Vec::new())));
+        let (all, order) = (FairScheduler::default(), Arc::new(Mutex::new(Vec::new())));
         let call = |host| {
-            let (turns, order) = (all.of(address(host)), Arc::clone(&order));
+            let (scheduler, order) = (all.of(address(host)), Arc::clone(&order));
             let work = async move {
                 std::thread::sleep(TIME_SLICE);
                 order.lock().push(host);
             };
-            tokio::spawn(async move { turns.start(pin!(work)).await })
+            tokio::spawn(async move { scheduler.start(pin!(work)).await })
         };
         futures::future::try_join_all([1; 100].into_iter().chain([2]).map(call)).await.unwrap();
         assert!(order.lock()[..25].contains(&2), "{order:?}");
@@ -144,21 +144,21 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn work_within_a_turn_needs_another_only_when_the_time_is_used_up() {
-        let turns = Turns::new();
-        turns.used.lock().in_window = BUSY_AFTER;
+        let scheduler = AddressScheduler::new();
+        scheduler.used.lock().in_window = BUSY_AFTER;
         let work = async {
-            let inner = || futures::FutureExt::now_or_never(turns.start(pin!(async {})));
+            let inner = || futures::FutureExt::now_or_never(scheduler.start(pin!(async {})));
             let at_once = inner();
             TURN_BEGAN.set(Some(Instant::now() - TIME_SLICE));
             [at_once, inner()]
         };
-        assert_eq!(turns.start(pin!(work)).await, [Some(()), None]);
+        assert_eq!(scheduler.start(pin!(work)).await, [Some(()), None]);
         assert_eq!(TURN_BEGAN.get(), None);
     }
 
     #[tokio::test]
     async fn addresses_without_connections_are_forgotten() {
-        let all = TurnsByAddress::default();
+        let all = FairScheduler::default();
         let connected = all.of(address(0));
         (1..10_000).for_each(|number| drop(all.of(address(number))));
         assert!(all.0.lock().len() < 100);

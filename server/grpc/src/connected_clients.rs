@@ -41,17 +41,17 @@ static LACKS_ROOM: Seldom = Seldom::every(Duration::from_secs(10));
 
 /// All connected clients, by id.
 #[derive(Debug, Default)]
-pub(crate) struct Clients(Mutex<HashMap<SmolStr, Watched>>);
+pub(crate) struct ConnectedClients(Mutex<HashMap<SmolStr, ClientEntry>>);
 
 #[derive(Debug)]
-struct Watched {
+struct ClientEntry {
     client: Arc<Client>,
-    next_look: Instant,
+    next_check: Instant,
 }
 
-impl Clients {
+impl ConnectedClients {
     pub(crate) fn insert(&self, client: &Arc<Client>) {
-        self.0.lock().insert(client.id.clone(), Watched { client: Arc::clone(client), next_look: Instant::now() });
+        self.0.lock().insert(client.id.clone(), ClientEntry { client: Arc::clone(client), next_check: Instant::now() });
     }
 
     pub(crate) fn remove(&self, client: &Client) {
@@ -67,7 +67,7 @@ impl Clients {
                 look(client);
                 tokio::task::coop::consume_budget().await;
             }
-            if due.iter().any(|client| client.outbox.lacks_room()) {
+            if due.iter().any(|client| client.outbox.waits_for_memory()) {
                 make_room(&due);
             }
         }
@@ -81,7 +81,7 @@ impl Clients {
             let all = || self.0.lock().values().map(|watched| Arc::clone(&watched.client)).collect::<Vec<_>>();
             let revision = node.auth().map_or(0, |auth| auth.revision());
             if std::mem::replace(&mut reviewed, revision) != revision || node.needs_login() && regular.is_due() {
-                tasks::wait(|| all().iter().for_each(|client| client.review_rights()));
+                tasks::wait(|| all().iter().for_each(|client| client.review_permissions()));
             }
             if node.shedding().is_some() {
                 all().iter().for_each(|client| client.reset(None));
@@ -91,9 +91,9 @@ impl Clients {
 
     fn due(&self) -> Vec<Arc<Client>> {
         let (now, mut due) = (Instant::now(), Vec::new());
-        for watched in self.0.lock().values_mut().filter(|watched| watched.next_look <= now) {
-            watched.next_look = earliest_deadline(&watched.client, now);
-            if watched.next_look <= now {
+        for watched in self.0.lock().values_mut().filter(|watched| watched.next_check <= now) {
+            watched.next_check = earliest_deadline(&watched.client, now);
+            if watched.next_check <= now {
                 due.push(Arc::clone(&watched.client));
             }
         }
@@ -101,9 +101,9 @@ impl Clients {
     }
 }
 
-impl Connections for Clients {
+impl Connections for ConnectedClients {
     fn all(&self) -> Vec<Connection> {
-        let mut all: Vec<_> = self.0.lock().values().filter_map(|watched| watched.client.described()).collect();
+        let mut all: Vec<_> = self.0.lock().values().filter_map(|watched| watched.client.describe()).collect();
         all.sort_by(|one, other| one.id.cmp(&other.id));
         all
     }
@@ -114,7 +114,7 @@ impl Connections for Clients {
 
     fn logins(&self) -> Vec<(Connection, Option<String>)> {
         let clients: Vec<_> = self.0.lock().values().map(|watched| Arc::clone(&watched.client)).collect();
-        clients.iter().filter_map(|client| Some((client.described()?, client.own_login()))).collect()
+        clients.iter().filter_map(|client| Some((client.describe()?, client.user_with_own_password()))).collect()
     }
 
     fn reset(&self, id: &str, to: Option<(&str, u16)>) -> bool {
@@ -122,19 +122,19 @@ impl Connections for Clients {
     }
 
     fn longest_wait(&self) -> Duration {
-        let oldest = self.0.lock().values().filter_map(|watched| watched.client.outbox.oldest_list()).min();
+        let oldest = self.0.lock().values().filter_map(|watched| watched.client.outbox.oldest_list_queued_at()).min();
         oldest.map(|since| since.elapsed()).unwrap_or_default()
     }
 
     fn figures(&self) -> GrpcClients {
         let mut figures = GrpcClients::default();
-        self.0.lock().values().for_each(|watched| watched.client.add_to(&mut figures));
+        self.0.lock().values().for_each(|watched| watched.client.add_to_metrics(&mut figures));
         figures
     }
 
     fn ask_for_metrics<'a>(&'a self, address: &'a str, keys: &'a [ConfigKey]) -> BoxFuture<'a, Map<String, Value>> {
         let is_asked =
-            |client: &&Arc<Client>| client.about().is_some_and(|it| it.is_for_configs && it.address == address);
+            |client: &&Arc<Client>| client.info().is_some_and(|it| it.is_for_configs && it.address == address);
         let asked: Vec<_> =
             self.0.lock().values().map(|it| &it.client).filter(is_asked).take(ASKED_MAX).cloned().collect();
         Box::pin(async move {
@@ -145,7 +145,7 @@ impl Connections for Clients {
 
 /// The time before which the client cannot become overdue, even if it gets a message right now.
 fn earliest_deadline(client: &Client, now: Instant) -> Instant {
-    if client.about().is_none() || client.outbox.is_waiting() {
+    if client.info().is_none() || client.outbox.has_pending_work() {
         return now;
     }
     let (last_heard, _) = client.silence();
@@ -156,7 +156,7 @@ fn earliest_deadline(client: &Client, now: Instant) -> Instant {
 fn make_room(clients: &[Arc<Client>]) {
     let stalled = clients.iter().filter(|client| client.outbox.is_stalled());
     let dropped = stalled
-        .map(|client| client.hang_up("it does not read its pushes, and other clients are waiting for that memory"))
+        .map(|client| client.disconnect("it does not read its pushes, and other clients are waiting for that memory"))
         .count();
     if LACKS_ROOM.is_due() {
         warn!(dropped, "pushes are waiting for memory; subscribers that have stopped reading are disconnected");
@@ -165,19 +165,21 @@ fn make_room(clients: &[Arc<Client>]) {
 
 fn look(client: &Arc<Client>) {
     requests::resume(client);
-    for subject in client.outbox.overdue() {
+    for subject in client.outbox.take_overdue() {
         requests::repeat(client, subject);
     }
     let limits = &client.node.settings.limits;
     let (last_heard, asked) = client.silence();
-    if client.about().is_none() {
+    if client.info().is_none() {
         if last_heard.elapsed() >= limits.idle {
-            client.hang_up("it has not set up its connection");
+            client.disconnect("it has not set up its connection");
         }
         return;
     }
     match asked {
-        Some(asked) if asked.elapsed() >= limits.sign_of_life => client.hang_up("it does not respond to health checks"),
+        Some(asked) if asked.elapsed() >= limits.sign_of_life => {
+            client.disconnect("it does not respond to health checks")
+        }
         None if last_heard.elapsed() >= limits.silence => client.detect(),
         _ => {}
     }

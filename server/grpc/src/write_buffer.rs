@@ -13,25 +13,25 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// The most bytes that are gathered. They stay in memory while the client does not read.
-const GATHERED_MAX: usize = 64 * 1024;
+const BUFFER_BYTES_MAX: usize = 64 * 1024;
 
-/// A stream whose writes wait for [`Outlet::poll_send`]. Clones share it.
-pub(crate) struct Outlet<S>(Arc<Mutex<Gathered<S>>>);
+/// A stream whose writes wait for [`WriteBuffer::poll_send`]. Clones share it.
+pub(crate) struct WriteBuffer<S>(Arc<Mutex<BufferedStream<S>>>);
 
-struct Gathered<S> {
+struct BufferedStream<S> {
     stream: S,
     unsent: BytesMut,
 }
 
-impl<S> Clone for Outlet<S> {
+impl<S> Clone for WriteBuffer<S> {
     fn clone(&self) -> Self {
-        Outlet(Arc::clone(&self.0))
+        WriteBuffer(Arc::clone(&self.0))
     }
 }
 
-impl<S: AsyncWrite + Unpin> Outlet<S> {
+impl<S: AsyncWrite + Unpin> WriteBuffer<S> {
     pub(crate) fn new(stream: S) -> Self {
-        Outlet(Arc::new(Mutex::new(Gathered { stream, unsent: BytesMut::new() })))
+        WriteBuffer(Arc::new(Mutex::new(BufferedStream { stream, unsent: BytesMut::new() })))
     }
 
     /// Sends what was written. Must be called whenever `h2` waits.
@@ -40,7 +40,7 @@ impl<S: AsyncWrite + Unpin> Outlet<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> Gathered<S> {
+impl<S: AsyncWrite + Unpin> BufferedStream<S> {
     fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         while !self.unsent.is_empty() {
             match ready!(Pin::new(&mut self.stream).poll_write(context, &self.unsent))? {
@@ -54,13 +54,13 @@ impl<S: AsyncWrite + Unpin> Gathered<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Outlet<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for WriteBuffer<S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.0.lock().stream).poll_read(context, buffer)
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Outlet<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for WriteBuffer<S> {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(context, &[IoSlice::new(bytes)])
     }
@@ -71,10 +71,10 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Outlet<S> {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let (mut gathered, bytes) = (self.0.lock(), slices.iter().map(|slice| slice.len()).sum::<usize>());
-        if gathered.unsent.len() + bytes > GATHERED_MAX {
+        if gathered.unsent.len() + bytes > BUFFER_BYTES_MAX {
             ready!(gathered.poll_send(context))?;
         }
-        if bytes > GATHERED_MAX {
+        if bytes > BUFFER_BYTES_MAX {
             return Pin::new(&mut gathered.stream).poll_write_vectored(context, slices);
         }
         let room = room_for(bytes, gathered.unsent.len());
@@ -103,7 +103,7 @@ fn room_for(bytes: usize, gathered: usize) -> usize {
     const FULL_FRAME: usize = 16 * 1024;
     const TRAILERS: usize = 64;
     match (gathered, bytes) {
-        (0, FULL_FRAME..) => GATHERED_MAX,
+        (0, FULL_FRAME..) => BUFFER_BYTES_MAX,
         (0, _) => bytes + TRAILERS,
         _ => bytes,
     }
@@ -121,20 +121,21 @@ mod tests {
     #[tokio::test]
     async fn writes_wait_for_the_send_and_keep_their_order_at_a_slow_reader() {
         let (near, mut far) = tokio::io::duplex(1000);
-        let mut outlet = Outlet::new(near);
-        outlet.write_all(b"head").await.unwrap();
-        outlet.flush().await.unwrap();
+        let mut write_buffer = WriteBuffer::new(near);
+        write_buffer.write_all(b"head").await.unwrap();
+        write_buffer.flush().await.unwrap();
         assert!(far.read_u8().now_or_never().is_none());
-        poll_fn(|context| outlet.poll_send(context)).await.unwrap();
+        poll_fn(|context| write_buffer.poll_send(context)).await.unwrap();
         assert_eq!(far.read_u32().await.unwrap().to_be_bytes(), *b"head");
 
-        let parts = [300, 20_000, GATHERED_MAX - 1, 7, 3 * GATHERED_MAX, 9].map(|bytes| vec![bytes as u8; bytes]);
+        let parts =
+            [300, 20_000, BUFFER_BYTES_MAX - 1, 7, 3 * BUFFER_BYTES_MAX, 9].map(|bytes| vec![bytes as u8; bytes]);
         let writing = async {
             for part in &parts {
-                outlet.write_all(part).await.unwrap();
-                assert!(outlet.0.lock().unsent.len() <= GATHERED_MAX);
+                write_buffer.write_all(part).await.unwrap();
+                assert!(write_buffer.0.lock().unsent.len() <= BUFFER_BYTES_MAX);
             }
-            outlet.shutdown().await.unwrap();
+            write_buffer.shutdown().await.unwrap();
         };
         let mut read = Vec::new();
         tokio::join!(writing, far.read_to_end(&mut read)).1.unwrap();

@@ -16,14 +16,14 @@ use tandem_node::Node;
 use tokio::time::{Instant, sleep};
 
 use super::client::Client;
-use super::outbox::Subject;
+use super::outbox::PushSubject;
 
 /// Maximum number of waiters at a node. A connection gets another place only while more are free than it has.
 const WAITERS_MAX: usize = 10_000;
 /// The longest time for which a place is kept. A client that waits for longer is then told to ask again.
 const WAIT_MAX: Duration = Duration::from_secs(24 * 3600);
 /// Time between two looks at a lock. While it is free, each look tells one more waiter.
-const LOOK_PERIOD: Duration = Duration::from_millis(50);
+const POLL_PERIOD: Duration = Duration::from_millis(50);
 /// A waiter is told again after this time. The Java client misses a notice that arrives before it has begun to wait.
 const REPEAT_AFTER: Duration = Duration::from_millis(500);
 const NOTICE: &str = "LockNotificationRequest";
@@ -33,7 +33,7 @@ const TIMEOUT: &str = "TIMEOUT";
 
 /// The thread of a client that asks for a lock.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Wish<'a> {
+pub(crate) struct WaitRequest<'a> {
     pub(crate) client: &'a Arc<Client>,
     pub(crate) key: &'a str,
     pub(crate) lock_type: &'a str,
@@ -41,7 +41,7 @@ pub(crate) struct Wish<'a> {
 }
 
 #[derive(Debug)]
-struct Waiter {
+struct LockWaiter {
     client: Weak<Client>,
     lock_type: String,
     owner: String,
@@ -51,12 +51,12 @@ struct Waiter {
     told: Option<Instant>,
 }
 
-impl Waiter {
+impl LockWaiter {
     fn is_at(&self, client: &Client) -> bool {
         std::ptr::eq(self.client.as_ptr(), client)
     }
 
-    fn is_of(&self, wish: Wish<'_>) -> bool {
+    fn is_of(&self, wish: WaitRequest<'_>) -> bool {
         self.is_at(wish.client) && self.owner == wish.owner
     }
 
@@ -66,23 +66,23 @@ impl Waiter {
         let notice = json!({
             "lockKey": key, "lockType": self.lock_type, "owner": self.owner, "notificationType": notice_type, "module": "lock",
         });
-        client.outbox.request(Subject::Lock(Arc::new([key.to_owned(), self.owner.clone()])), NOTICE, &notice);
+        client.outbox.request(PushSubject::Lock(Arc::new([key.to_owned(), self.owner.clone()])), NOTICE, &notice);
     }
 }
 
 /// The queue of each lock. A queue has a task, which alone removes it.
 #[derive(Debug, Default)]
-pub(crate) struct Waiters(Mutex<HashMap<String, VecDeque<Waiter>>>);
+pub(crate) struct LockWaiters(Mutex<HashMap<String, VecDeque<LockWaiter>>>);
 
-impl Waiters {
+impl LockWaiters {
     /// Puts a client into the queue, where it keeps a place that it has. Returns the place, counted from 0.
     ///
     /// # Errors
     /// Without room.
-    pub(crate) fn join(self: &Arc<Self>, wish: Wish<'_>, patience: Duration) -> Result<usize, String> {
+    pub(crate) fn join(self: &Arc<Self>, wish: WaitRequest<'_>, patience: Duration) -> Result<usize, String> {
         let until = Instant::now() + patience.min(WAIT_MAX);
         let last_notice = if patience > WAIT_MAX { AVAILABLE } else { TIMEOUT };
-        wish.client.has_waited.store(true, Ordering::SeqCst);
+        wish.client.has_waited_for_lock.store(true, Ordering::SeqCst);
         let mut queues = self.0.lock();
         let mut places = queues.get_mut(wish.key).into_iter().flatten().enumerate();
         if let Some((place, waiter)) = places.find(|(_, waiter)| waiter.is_of(wish)) {
@@ -101,12 +101,12 @@ impl Waiters {
             VecDeque::new()
         });
         let (client, lock_type, owner) = (Arc::downgrade(wish.client), wish.lock_type.into(), wish.owner.into());
-        queue.push_back(Waiter { client, lock_type, owner, until, last_notice, told: None });
+        queue.push_back(LockWaiter { client, lock_type, owner, until, last_notice, told: None });
         Ok(queue.len() - 1)
     }
 
     /// Takes a client out of the queue, if it is there.
-    pub(crate) fn leave(&self, wish: Wish<'_>) {
+    pub(crate) fn leave(&self, wish: WaitRequest<'_>) {
         if let Some(queue) = self.0.lock().get_mut(wish.key) {
             queue.retain(|waiter| !waiter.is_of(wish));
         }
@@ -114,7 +114,7 @@ impl Waiters {
 
     /// Makes the waiters of a client ask again, because its connection is about to end.
     pub(crate) fn wake_all_of(&self, client: &Client) {
-        if !client.has_waited.load(Ordering::SeqCst) {
+        if !client.has_waited_for_lock.load(Ordering::SeqCst) {
             return;
         }
         for (key, queue) in self.0.lock().iter_mut() {
@@ -126,7 +126,7 @@ impl Waiters {
 
     async fn watch(self: Arc<Self>, node: Weak<Node>, key: String) {
         loop {
-            sleep(LOOK_PERIOD).await;
+            sleep(POLL_PERIOD).await;
             let Some(is_free) = node.upgrade().map(|node| node.read_locks(|table| table.is_free(&key))) else { return };
             let (mut queues, now) = (self.0.lock(), Instant::now());
             let Some(queue) = queues.get_mut(&key) else { return };
@@ -138,7 +138,8 @@ impl Waiters {
                 queues.remove(&key);
                 return;
             }
-            let is_due = |waiter: &&mut Waiter| is_free && waiter.told.is_none_or(|told| told + REPEAT_AFTER <= now);
+            let is_due =
+                |waiter: &&mut LockWaiter| is_free && waiter.told.is_none_or(|told| told + REPEAT_AFTER <= now);
             if let Some(waiter) = queue.iter_mut().filter(is_due).min_by_key(|waiter| waiter.told) {
                 waiter.tell(&key, AVAILABLE);
             }

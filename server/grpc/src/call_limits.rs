@@ -21,7 +21,7 @@ const FREE_CALLS: usize = 4;
 const CALLS_PER_CONNECTION: usize = 32;
 
 /// The open calls of one connection.
-pub(crate) struct Calls {
+pub(crate) struct CallLimits {
     free: Arc<Semaphore>,
     /// Every open call holds a clone.
     open: Arc<()>,
@@ -31,16 +31,16 @@ pub(crate) struct Calls {
 }
 
 /// The place of an open call, given back when dropped.
-pub(crate) struct Admission {
+pub(crate) struct CallPermit {
     _free: Option<OwnedSemaphorePermit>,
     _share: Share,
     _open: Arc<()>,
 }
 
-impl Calls {
+impl CallLimits {
     pub(crate) fn new(client: &Client) -> Self {
         let extra_connections = client.node.budgets.connections.open(client.asker);
-        Calls { free: Arc::new(Semaphore::new(FREE_CALLS)), open: Arc::default(), at_once: 0, extra_connections }
+        CallLimits { free: Arc::new(Semaphore::new(FREE_CALLS)), open: Arc::default(), at_once: 0, extra_connections }
     }
 
     /// Counts a new call. Returns false if the connection must end, because its address has too many.
@@ -51,10 +51,10 @@ impl Calls {
     }
 
     /// Admits another call. `None` if no memory is left for it.
-    pub(crate) fn admit(&self, client: &Client) -> Option<Admission> {
+    pub(crate) fn admit(&self, client: &Client) -> Option<CallPermit> {
         let free = Arc::clone(&self.free).try_acquire_owned().ok();
         let bytes = if free.is_some() { 0 } else { client.node.settings.limits.small_bytes };
-        Some(Admission {
+        Some(CallPermit {
             _free: free,
             _share: client.node.budgets.bodies.take(client.asker, bytes)?,
             _open: Arc::clone(&self.open),
