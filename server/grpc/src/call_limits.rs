@@ -1,10 +1,10 @@
-//! Limits the memory of open calls. One connection can have hundreds of them, each with a small message or answer.
+//! Limits the memory that the open calls of one connection use. A connection can have hundreds of calls at once.
 //!
-//! The first few calls of a connection are always admitted, so that no other client can starve it. Each further call takes
-//! a share of the memory for bodies, until the client has read its answer.
+//! The first few calls of a connection are always admitted, so that no other client can starve it. Each further call takes a
+//! share of the node's budget for request bodies, until the client has read the response.
 //!
-//! `h2` keeps the memory for the most calls that a connection ever had at once. A connection with many calls therefore counts
-//! as several connections until it ends.
+//! The library `h2` keeps the memory for the largest number of calls that a connection has ever had at once. So a connection
+//! with many calls counts as several connections against its address's limit, until it ends.
 
 use std::sync::Arc;
 
@@ -15,22 +15,24 @@ use super::client::Client;
 
 /// Maximum number of simultaneous requests of a client.
 pub(crate) const STREAMS_MAX: u32 = 256;
-/// Open calls of a connection that need no share.
+/// The number of open calls of a connection that need no share of the budget.
 const FREE_CALLS: usize = 4;
 /// This many calls take as much memory in `h2` as a connection.
 const CALLS_PER_CONNECTION: usize = 32;
 
-/// The open calls of one connection.
+/// Counts and admits the calls of one connection.
 pub(crate) struct CallLimits {
     free: Arc<Semaphore>,
-    /// Every open call holds a clone.
+    /// Every open call holds a clone, so the reference count is the number of open calls plus one.
     open: Arc<()>,
-    /// Calls of the current burst, including refused ones, and those that were open when it began.
+    /// The calls of the current burst, including refused calls, plus those that were open when the burst began. A burst is a
+    /// sequence of calls that arrive without a wait in between.
     at_once: usize,
+    /// The additional connections that this connection counts as.
     extra_connections: Share,
 }
 
-/// The place of an open call, given back when dropped.
+/// The right of one call to use memory. Dropping it returns that memory.
 pub(crate) struct CallPermit {
     _free: Option<OwnedSemaphorePermit>,
     _share: Share,
@@ -43,14 +45,14 @@ impl CallLimits {
         CallLimits { free: Arc::new(Semaphore::new(FREE_CALLS)), open: Arc::default(), at_once: 0, extra_connections }
     }
 
-    /// Counts a new call. Returns false if the connection must end, because its address has too many.
-    pub(crate) fn count(&mut self, begins_burst: bool) -> bool {
+    /// Counts a new call. Returns false if the connection must end, because its address is over its limit of connections.
+    pub(crate) fn count_call(&mut self, begins_burst: bool) -> bool {
         self.at_once = if begins_burst { Arc::strong_count(&self.open) } else { self.at_once + 1 };
         let extra = self.at_once.min(STREAMS_MAX as usize) / CALLS_PER_CONNECTION;
         self.extra_connections.grow(extra.saturating_sub(self.extra_connections.amount()))
     }
 
-    /// Admits another call. `None` if no memory is left for it.
+    /// Admits another call. Returns `None` if no memory is left for it.
     pub(crate) fn admit(&self, client: &Client) -> Option<CallPermit> {
         let free = Arc::clone(&self.free).try_acquire_owned().ok();
         let bytes = if free.is_some() { 0 } else { client.node.settings.limits.small_bytes };

@@ -1,12 +1,4 @@
-//! Finds clients that are gone although their connection looks open, repeats what they did not acknowledge, and sends
-//! them postponed lists.
-//!
-//! | a client that | is |
-//! |---|---|
-//! | says nothing for 20 s | asked for a sign of life |
-//! | says nothing for 5 s more | dropped |
-//! | has not read a push within 5 s, while the lists of others wait for memory | dropped |
-//! | does not set up its connection within the idle time of connections | dropped |
+//! The list of all gRPC clients of this node, and the operations on all of them.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,29 +15,24 @@ use tandem_config::key::ConfigKey;
 use tandem_node::Node;
 use tandem_node::connections::{Connection, Connections};
 use tokio::time::Instant;
-use tracing::warn;
 
 use super::client::Client;
-use super::outbox::ACK_TIMEOUT;
-use super::requests;
 
-/// Time between two looks at a client whose deadline is near.
-const PERIOD: Duration = Duration::from_secs(1);
-/// Time between two reviews of all rights without a change of users. A logout at another member is no such change.
+/// How often the node checks whether users have changed, or whether it must send its clients away.
+const POLL_PERIOD: Duration = Duration::from_secs(1);
+/// How often all permissions are reviewed although no user has changed. That finds logouts at other members.
 const REVIEW_PERIOD: Duration = Duration::from_secs(30);
+/// The maximum number of clients at one address that are asked for their metrics.
+const METRICS_CLIENTS_MAX: usize = 100;
 
-/// Maximum number of clients at one address that are asked for their metrics.
-const ASKED_MAX: usize = 100;
-
-static LACKS_ROOM: Seldom = Seldom::every(Duration::from_secs(10));
-
-/// All connected clients, by id.
+/// All connected clients, by connection id.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectedClients(Mutex<HashMap<SmolStr, ClientEntry>>);
 
 #[derive(Debug)]
 struct ClientEntry {
     client: Arc<Client>,
+    /// The client cannot miss a deadline before this time.
     next_check: Instant,
 }
 
@@ -58,53 +45,71 @@ impl ConnectedClients {
         self.0.lock().remove(&client.id);
     }
 
-    /// Looks at the clients whose deadlines may have passed, for ever.
-    pub(crate) async fn watch(&self) {
-        loop {
-            clock::next_tick(PERIOD).await;
-            let due = self.due();
-            for client in &due {
-                look(client);
-                tokio::task::coop::consume_budget().await;
-            }
-            if due.iter().any(|client| client.outbox.waits_for_memory()) {
-                make_room(&due);
-            }
-        }
+    fn snapshot(&self) -> Vec<Arc<Client>> {
+        self.0.lock().values().map(|entry| Arc::clone(&entry.client)).collect()
     }
 
-    /// For ever: ends pushes with the permissions of their users, and sends all clients away while the node is behind.
-    pub(crate) async fn follow(&self, node: &Node) {
-        let (mut reviewed, regular) = (0, Seldom::every(REVIEW_PERIOD));
-        loop {
-            clock::next_tick(PERIOD).await;
-            let all = || self.0.lock().values().map(|watched| Arc::clone(&watched.client)).collect::<Vec<_>>();
-            let revision = node.auth().map_or(0, |auth| auth.revision());
-            if std::mem::replace(&mut reviewed, revision) != revision || node.needs_login() && regular.is_due() {
-                tasks::wait(|| all().iter().for_each(|client| client.review_permissions()));
-            }
-            if node.shedding().is_some() {
-                all().iter().for_each(|client| client.reset(None));
-            }
-        }
-    }
-
-    fn due(&self) -> Vec<Arc<Client>> {
-        let (now, mut due) = (Instant::now(), Vec::new());
-        for watched in self.0.lock().values_mut().filter(|watched| watched.next_check <= now) {
-            watched.next_check = earliest_deadline(&watched.client, now);
-            if watched.next_check <= now {
-                due.push(Arc::clone(&watched.client));
+    /// Returns the clients that may have missed a deadline.
+    ///
+    /// `earliest_deadline` gets a client and the present time. The client is skipped until the time that it returns.
+    pub(crate) fn due_for_check(&self, earliest_deadline: fn(&Client, Instant) -> Instant) -> Vec<Arc<Client>> {
+        let now = Instant::now();
+        let mut due = Vec::new();
+        for entry in self.0.lock().values_mut().filter(|entry| entry.next_check <= now) {
+            entry.next_check = earliest_deadline(&entry.client, now);
+            if entry.next_check <= now {
+                due.push(Arc::clone(&entry.client));
             }
         }
         due
+    }
+
+    /// Ends the subscriptions that users may no longer read, and asks all clients to use another node while this one cannot
+    /// serve them. Runs until the future is dropped.
+    pub(crate) async fn keep_reviewing(&self, node: &Node) {
+        let mut reviewed_revision = 0;
+        let periodic_review = Seldom::every(REVIEW_PERIOD);
+        loop {
+            clock::next_tick(POLL_PERIOD).await;
+            let revision = node.auth().map_or(0, |auth| auth.revision());
+            if revision != reviewed_revision {
+                reviewed_revision = revision;
+                self.review_all_permissions();
+            } else if node.needs_login() && periodic_review.is_due() {
+                self.review_all_permissions();
+            }
+            if node.shedding().is_some() {
+                for client in self.snapshot() {
+                    client.ask_to_reconnect(None);
+                }
+            }
+        }
+    }
+
+    fn review_all_permissions(&self) {
+        // With many clients this takes long, so the runtime moves its other tasks to another thread.
+        tasks::wait(|| {
+            for client in self.snapshot() {
+                client.review_permissions();
+            }
+        });
+    }
+
+    /// Returns the connections for configurations that come from an address.
+    fn config_clients_at(&self, address: &str) -> Vec<Arc<Client>> {
+        let entries = self.0.lock();
+        let clients = entries.values().map(|entry| &entry.client);
+        let at_address =
+            clients.filter(|client| client.info().is_some_and(|info| info.is_for_configs && info.address == address));
+        at_address.take(METRICS_CLIENTS_MAX).cloned().collect()
     }
 }
 
 impl Connections for ConnectedClients {
     fn all(&self) -> Vec<Connection> {
-        let mut all: Vec<_> = self.0.lock().values().filter_map(|watched| watched.client.describe()).collect();
-        all.sort_by(|one, other| one.id.cmp(&other.id));
+        let mut all: Vec<_> = self.0.lock().values().filter_map(|entry| entry.client.describe()).collect();
+        // An id begins with the time of connecting, so this puts the oldest connection first.
+        all.sort_by(|left, right| left.id.cmp(&right.id));
         all
     }
 
@@ -113,74 +118,41 @@ impl Connections for ConnectedClients {
     }
 
     fn logins(&self) -> Vec<(Connection, Option<String>)> {
-        let clients: Vec<_> = self.0.lock().values().map(|watched| Arc::clone(&watched.client)).collect();
-        clients.iter().filter_map(|client| Some((client.describe()?, client.user_with_own_password()))).collect()
+        self.snapshot()
+            .iter()
+            .filter_map(|client| Some((client.describe()?, client.user_with_own_password())))
+            .collect()
     }
 
     fn reset(&self, id: &str, to: Option<(&str, u16)>) -> bool {
-        self.0.lock().get(id).map(|watched| watched.client.reset(to)).is_some()
+        let entries = self.0.lock();
+        let Some(entry) = entries.get(id) else { return false };
+        entry.client.ask_to_reconnect(to);
+        true
     }
 
     fn longest_wait(&self) -> Duration {
-        let oldest = self.0.lock().values().filter_map(|watched| watched.client.outbox.oldest_list_queued_at()).min();
-        oldest.map(|since| since.elapsed()).unwrap_or_default()
+        let oldest = self.0.lock().values().filter_map(|entry| entry.client.outbox.oldest_list_queued_at()).min();
+        oldest.map(|queued_at| queued_at.elapsed()).unwrap_or_default()
     }
 
     fn figures(&self) -> GrpcClients {
-        let mut figures = GrpcClients::default();
-        self.0.lock().values().for_each(|watched| watched.client.add_to_metrics(&mut figures));
-        figures
+        let mut totals = GrpcClients::default();
+        for entry in self.0.lock().values() {
+            entry.client.add_to_metrics(&mut totals);
+        }
+        totals
     }
 
     fn ask_for_metrics<'a>(&'a self, address: &'a str, keys: &'a [ConfigKey]) -> BoxFuture<'a, Map<String, Value>> {
-        let is_asked =
-            |client: &&Arc<Client>| client.info().is_some_and(|it| it.is_for_configs && it.address == address);
-        let asked: Vec<_> =
-            self.0.lock().values().map(|it| &it.client).filter(is_asked).take(ASKED_MAX).cloned().collect();
+        let clients = self.config_clients_at(address);
         Box::pin(async move {
-            join_all(asked.iter().map(|it| it.metrics(keys))).await.into_iter().flatten().flatten().collect()
+            let reports = join_all(clients.iter().map(|client| client.request_metrics(keys))).await;
+            let mut merged = Map::new();
+            for report in reports.into_iter().flatten() {
+                merged.extend(report);
+            }
+            merged
         })
-    }
-}
-
-/// The time before which the client cannot become overdue, even if it gets a message right now.
-fn earliest_deadline(client: &Client, now: Instant) -> Instant {
-    if client.info().is_none() || client.outbox.has_pending_work() {
-        return now;
-    }
-    let (last_heard, _) = client.silence();
-    (last_heard + client.node.settings.limits.silence).min(now + ACK_TIMEOUT)
-}
-
-/// Drops the clients whose unread pushes hold the memory that others wait for. They reconnect and subscribe again.
-fn make_room(clients: &[Arc<Client>]) {
-    let stalled = clients.iter().filter(|client| client.outbox.is_stalled());
-    let dropped = stalled
-        .map(|client| client.disconnect("it does not read its pushes, and other clients are waiting for that memory"))
-        .count();
-    if LACKS_ROOM.is_due() {
-        warn!(dropped, "pushes are waiting for memory; subscribers that have stopped reading are disconnected");
-    }
-}
-
-fn look(client: &Arc<Client>) {
-    requests::resume(client);
-    for subject in client.outbox.take_overdue() {
-        requests::repeat(client, subject);
-    }
-    let limits = &client.node.settings.limits;
-    let (last_heard, asked) = client.silence();
-    if client.info().is_none() {
-        if last_heard.elapsed() >= limits.idle {
-            client.disconnect("it has not set up its connection");
-        }
-        return;
-    }
-    match asked {
-        Some(asked) if asked.elapsed() >= limits.sign_of_life => {
-            client.disconnect("it does not respond to health checks")
-        }
-        None if last_heard.elapsed() >= limits.silence => client.detect(),
-        _ => {}
     }
 }

@@ -1,8 +1,10 @@
-//! The clients of this node that wait for a lock. A waiter is told when the lock is free, and then asks for it as any other client.
-//! So the queues need no replication, and a lost one only costs time.
+//! The clients of this node that wait for a distributed lock.
 //!
-//! A client may sleep for its whole wait. So a waiter also gets a notice before it loses its place: when its time is over, and when
-//! it is asked to connect to another node.
+//! A waiter is notified when the lock is free, and then requests it like any other client. So the queues need no replication, and
+//! losing a queue only costs time.
+//!
+//! A client may sleep until it is notified. So a waiter is also notified before it loses its position: when its wait times out,
+//! and when it is asked to connect to another node.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::Ordering;
@@ -18,20 +20,21 @@ use tokio::time::{Instant, sleep};
 use super::client::Client;
 use super::outbox::PushSubject;
 
-/// Maximum number of waiters at a node. A connection gets another place only while more are free than it has.
+/// The maximum number of waiters at a node. A connection may add a waiter only while more slots are free than it already uses.
 const WAITERS_MAX: usize = 10_000;
-/// The longest time for which a place is kept. A client that waits for longer is then told to ask again.
+/// The longest time that a waiter stays in a queue. A client that wants to wait longer is then told to request the lock again.
 const WAIT_MAX: Duration = Duration::from_secs(24 * 3600);
-/// Time between two looks at a lock. While it is free, each look tells one more waiter.
+/// The time between two checks of a lock. While the lock is free, each check notifies one more waiter.
 const POLL_PERIOD: Duration = Duration::from_millis(50);
 /// A waiter is told again after this time. The Java client misses a notice that arrives before it has begun to wait.
 const REPEAT_AFTER: Duration = Duration::from_millis(500);
 const NOTICE: &str = "LockNotificationRequest";
-/// The types of notices. After the first a client asks again, and after the second it may give up.
+/// After this type of notice, a client requests the lock again.
 const AVAILABLE: &str = "AVAILABLE";
+/// After this type of notice, a client may give up.
 const TIMEOUT: &str = "TIMEOUT";
 
-/// The thread of a client that asks for a lock.
+/// Identifies who wants to wait for which lock. The owner is a thread of the client.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct WaitRequest<'a> {
     pub(crate) client: &'a Arc<Client>,
@@ -45,70 +48,76 @@ struct LockWaiter {
     client: Weak<Client>,
     lock_type: String,
     owner: String,
-    until: Instant,
-    /// The type of the notice that it gets at that time.
-    last_notice: &'static str,
-    told: Option<Instant>,
+    deadline: Instant,
+    notice_at_deadline: &'static str,
+    notified_at: Option<Instant>,
 }
 
 impl LockWaiter {
-    fn is_at(&self, client: &Client) -> bool {
+    fn belongs_to(&self, client: &Client) -> bool {
         std::ptr::eq(self.client.as_ptr(), client)
     }
 
-    fn is_of(&self, wish: WaitRequest<'_>) -> bool {
-        self.is_at(wish.client) && self.owner == wish.owner
+    fn is_for(&self, request: WaitRequest<'_>) -> bool {
+        self.belongs_to(request.client) && self.owner == request.owner
     }
 
-    fn tell(&mut self, key: &str, notice_type: &str) {
-        self.told = Some(Instant::now());
+    fn notify(&mut self, key: &str, notice_type: &str) {
+        self.notified_at = Some(Instant::now());
         let Some(client) = self.client.upgrade() else { return };
         let notice = json!({
             "lockKey": key, "lockType": self.lock_type, "owner": self.owner, "notificationType": notice_type, "module": "lock",
         });
-        client.outbox.request(PushSubject::Lock(Arc::new([key.to_owned(), self.owner.clone()])), NOTICE, &notice);
+        client.outbox.push(PushSubject::Lock(Arc::new([key.to_owned(), self.owner.clone()])), NOTICE, &notice);
     }
 }
 
-/// The queue of each lock. A queue has a task, which alone removes it.
+/// The queue of each lock, by its key. Each queue has a task, and only that task removes the queue.
 #[derive(Debug, Default)]
 pub(crate) struct LockWaiters(Mutex<HashMap<String, VecDeque<LockWaiter>>>);
 
 impl LockWaiters {
-    /// Puts a client into the queue, where it keeps a place that it has. Returns the place, counted from 0.
+    /// Adds a waiter to the queue of its lock, or extends its wait if it is there already. Returns its position, counted from 0.
     ///
     /// # Errors
-    /// Without room.
-    pub(crate) fn join(self: &Arc<Self>, wish: WaitRequest<'_>, patience: Duration) -> Result<usize, String> {
-        let until = Instant::now() + patience.min(WAIT_MAX);
-        let last_notice = if patience > WAIT_MAX { AVAILABLE } else { TIMEOUT };
-        wish.client.has_waited_for_lock.store(true, Ordering::SeqCst);
+    /// When the node has too many waiters.
+    pub(crate) fn join(self: &Arc<Self>, request: WaitRequest<'_>, wait: Duration) -> Result<usize, String> {
+        let deadline = Instant::now() + wait.min(WAIT_MAX);
+        let notice_at_deadline = if wait > WAIT_MAX { AVAILABLE } else { TIMEOUT };
+        request.client.has_waited_for_lock.store(true, Ordering::SeqCst);
         let mut queues = self.0.lock();
-        let mut places = queues.get_mut(wish.key).into_iter().flatten().enumerate();
-        if let Some((place, waiter)) = places.find(|(_, waiter)| waiter.is_of(wish)) {
-            waiter.until = until;
-            waiter.last_notice = last_notice;
-            waiter.told = None;
-            return Ok(place);
+        let mut positions = queues.get_mut(request.key).into_iter().flatten().enumerate();
+        if let Some((position, waiter)) = positions.find(|(_, waiter)| waiter.is_for(request)) {
+            waiter.deadline = deadline;
+            waiter.notice_at_deadline = notice_at_deadline;
+            waiter.notified_at = None;
+            return Ok(position);
         }
+        // An empty queue still has a task, so it counts as one waiter.
         let all: usize = queues.values().map(|queue| queue.len().max(1)).sum();
-        let own = queues.values().flatten().filter(|waiter| waiter.is_at(wish.client)).count();
+        let own = queues.values().flatten().filter(|waiter| waiter.belongs_to(request.client)).count();
         if own + all >= WAITERS_MAX {
             return Err(format!("the limit of waiters is reached: this client has {own} of {all}"));
         }
-        let queue = queues.entry(wish.key.to_owned()).or_insert_with(|| {
-            tasks::spawn(Arc::clone(self).watch(Arc::downgrade(&wish.client.node), wish.key.to_owned()));
+        let queue = queues.entry(request.key.to_owned()).or_insert_with(|| {
+            tasks::spawn(Arc::clone(self).serve_queue(Arc::downgrade(&request.client.node), request.key.to_owned()));
             VecDeque::new()
         });
-        let (client, lock_type, owner) = (Arc::downgrade(wish.client), wish.lock_type.into(), wish.owner.into());
-        queue.push_back(LockWaiter { client, lock_type, owner, until, last_notice, told: None });
+        queue.push_back(LockWaiter {
+            client: Arc::downgrade(request.client),
+            lock_type: request.lock_type.to_owned(),
+            owner: request.owner.to_owned(),
+            deadline,
+            notice_at_deadline,
+            notified_at: None,
+        });
         Ok(queue.len() - 1)
     }
 
     /// Takes a client out of the queue, if it is there.
-    pub(crate) fn leave(&self, wish: WaitRequest<'_>) {
-        if let Some(queue) = self.0.lock().get_mut(wish.key) {
-            queue.retain(|waiter| !waiter.is_of(wish));
+    pub(crate) fn leave(&self, request: WaitRequest<'_>) {
+        if let Some(queue) = self.0.lock().get_mut(request.key) {
+            queue.retain(|waiter| !waiter.is_for(request));
         }
     }
 
@@ -118,30 +127,35 @@ impl LockWaiters {
             return;
         }
         for (key, queue) in self.0.lock().iter_mut() {
-            for waiter in queue.iter_mut().filter(|waiter| waiter.is_at(client)) {
-                waiter.tell(key, AVAILABLE);
+            for waiter in queue.iter_mut().filter(|waiter| waiter.belongs_to(client)) {
+                waiter.notify(key, AVAILABLE);
             }
         }
     }
 
-    async fn watch(self: Arc<Self>, node: Weak<Node>, key: String) {
+    /// Notifies the waiters for one lock, until none is left.
+    async fn serve_queue(self: Arc<Self>, node: Weak<Node>, key: String) {
         loop {
             sleep(POLL_PERIOD).await;
             let Some(is_free) = node.upgrade().map(|node| node.read_locks(|table| table.is_free(&key))) else { return };
-            let (mut queues, now) = (self.0.lock(), Instant::now());
+            let mut queues = self.0.lock();
+            let now = Instant::now();
             let Some(queue) = queues.get_mut(&key) else { return };
-            for waiter in queue.iter_mut().filter(|waiter| waiter.until <= now) {
-                waiter.tell(&key, waiter.last_notice);
+            for waiter in queue.iter_mut().filter(|waiter| waiter.deadline <= now) {
+                waiter.notify(&key, waiter.notice_at_deadline);
             }
-            queue.retain(|waiter| waiter.until > now && waiter.client.strong_count() > 0);
+            queue.retain(|waiter| waiter.deadline > now && waiter.client.strong_count() > 0);
             if queue.is_empty() {
                 queues.remove(&key);
                 return;
             }
-            let is_due =
-                |waiter: &&mut LockWaiter| is_free && waiter.told.is_none_or(|told| told + REPEAT_AFTER <= now);
-            if let Some(waiter) = queue.iter_mut().filter(is_due).min_by_key(|waiter| waiter.told) {
-                waiter.tell(&key, AVAILABLE);
+            if !is_free {
+                continue;
+            }
+            // The first waiter that was never notified comes first, and then the one whose notice is the oldest.
+            let is_due = |waiter: &&mut LockWaiter| waiter.notified_at.is_none_or(|at| at + REPEAT_AFTER <= now);
+            if let Some(waiter) = queue.iter_mut().filter(is_due).min_by_key(|waiter| waiter.notified_at) {
+                waiter.notify(&key, AVAILABLE);
             }
         }
     }

@@ -1,8 +1,8 @@
-//! The stream on which the node asks and the client answers (compat/spec/grpc.md §3). The client begins it with its
-//! set-up.
+//! The bidirectional stream of a client (compat/spec/grpc.md §3). The client begins it with a `ConnectionSetupRequest`. After
+//! that, the node sends the pushes from the client's outbox, and the client acknowledges them.
 //!
-//! A client whose stream ends stays connected until its TCP connection ends, as at official nodes. The Python SDK depends
-//! on it: its garbage collector can end the stream while the client goes on to send requests.
+//! A client whose stream ends stays connected until its TCP connection ends, as in Nacos. The Python SDK depends on that: its
+//! garbage collector can end the stream while the client goes on sending requests.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -35,6 +35,7 @@ pub(crate) async fn run(
     outgoing.send_trailers(frame::success())
 }
 
+/// Passes each message of the client to its [`Client`], until the stream ends.
 async fn receive(client: &Client, incoming: &mut RecvStream) -> Result<(), Failure> {
     let mut unread = BytesMut::new();
     let mut share = client.node.budgets.bodies.open(client.asker);
@@ -44,15 +45,20 @@ async fn receive(client: &Client, incoming: &mut RecvStream) -> Result<(), Failu
         unread.extend_from_slice(&data);
         while let Some(message) = next_message(&mut unread)? {
             if let Some(received) = payload::read(message) {
-                client.told(&received);
+                client.handle_stream_message(&received);
             }
         }
-        let large = unread.len().saturating_sub(client.node.settings.limits.small_bytes);
         if unread.is_empty() {
             // Idle connections keep no buffer.
-            (unread, share) = (BytesMut::new(), client.node.budgets.bodies.open(client.asker));
-        } else if !share.grow(large.saturating_sub(share.amount())) {
-            return Err(Failure(Code::ResourceExhausted, "too many messages at once".to_owned()));
+            unread = BytesMut::new();
+            share = client.node.budgets.bodies.open(client.asker);
+        } else {
+            // An incomplete message counts against the budget for bodies, except for its first few bytes.
+            let counted_bytes = unread.len().saturating_sub(client.node.settings.limits.small_bytes);
+            let has_memory = share.grow(counted_bytes.saturating_sub(share.amount()));
+            if !has_memory {
+                return Err(Failure(Code::ResourceExhausted, "too many messages at once".to_owned()));
+            }
         }
         // A client that never pauses must not keep the thread.
         tokio::task::coop::consume_budget().await;
@@ -60,7 +66,7 @@ async fn receive(client: &Client, incoming: &mut RecvStream) -> Result<(), Failu
     Ok(())
 }
 
-/// Takes a complete message off the received bytes.
+/// Removes the first message from the received bytes. Returns `None` if that message is not complete yet.
 fn next_message(unread: &mut BytesMut) -> Result<Option<Bytes>, Failure> {
     let Some(prefix) = unread.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
     let length = frame::length(*prefix, MESSAGE_BYTES_MAX)?;

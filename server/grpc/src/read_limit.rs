@@ -1,7 +1,7 @@
-//! Lets `h2` read a connection in portions.
+//! Makes the library `h2` read a connection in small portions.
 //!
-//! `h2` parses all that the socket holds before it hands out the first call, and keeps the memory for those calls until the
-//! connection ends. With portions, a burst waits in the socket while its first calls are answered.
+//! `h2` parses everything that the socket holds before it hands out the first call. It keeps the memory for those calls until
+//! the connection ends. With a limit on each read, a burst of calls waits in the socket while its first calls are handled.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -15,24 +15,26 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// Bytes after which reading stops. The last read may exceed this, because the buffer of `h2` is larger.
 const PORTION_BYTES: usize = 4 * 1024;
 
-/// The bytes of the current portion.
+/// Counts the bytes of the current portion. The connection's task holds this, and its [`LimitedReader`] shares the count.
 #[derive(Default)]
 pub(crate) struct ReadLimit(Arc<AtomicUsize>);
 
 impl ReadLimit {
+    /// Wraps a stream so that its reads count against this limit.
     pub(crate) fn limit<S>(&self, stream: S) -> LimitedReader<S> {
         LimitedReader { stream, read: Arc::clone(&self.0) }
     }
 
     /// Begins the next portion. Must be called whenever no call is left to accept: only this wakes a reader that was stopped.
     pub(crate) fn allow_more(&self, context: &Context<'_>) {
-        if self.0.swap(0, Relaxed) >= PORTION_BYTES {
+        let was_stopped = self.0.swap(0, Relaxed) >= PORTION_BYTES;
+        if was_stopped {
             context.waker().wake_by_ref();
         }
     }
 }
 
-/// Wraps a stream. Reads return `Pending` at the end of a portion.
+/// A stream whose reads return `Pending` at the end of a portion. Writes pass through.
 pub(crate) struct LimitedReader<S> {
     stream: S,
     read: Arc<AtomicUsize>,
@@ -104,7 +106,8 @@ mod tests {
         let waker = Waker::from(Arc::clone(&wakes));
         let burst: Vec<u8> = (0..=255).cycle().take(10 * PORTION_BYTES).collect();
         let read_limit = ReadLimit::default();
-        let (mut stream, mut read) = (read_limit.limit(burst.as_slice()), Vec::new());
+        let mut stream = read_limit.limit(burst.as_slice());
+        let mut read = Vec::new();
         let mut buffer = [0; PORTION_BYTES / 2];
         for portion in 1..=10 {
             while let Some(count) = stream.read(&mut buffer).now_or_never() {

@@ -1,6 +1,7 @@
-//! The port for clients from 2.0 on. Every TCP connection is one client: its requests and its stream belong together.
+//! Accepts the connections of gRPC clients, and dispatches their calls.
 //!
-//! The limits are those of the HTTP port, whose budgets this port shares.
+//! Every TCP connection is one client: its unary calls and its push stream belong together. The connections count against the
+//! same limits as those of the HTTP port.
 
 use std::future::poll_fn;
 use std::io;
@@ -26,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{debug, warn};
 
-use super::call_limits::{CallLimits, CallPermit, STREAMS_MAX};
+use super::call_limits::{CallLimits, STREAMS_MAX};
 use super::client::Client;
 use super::connected_clients::ConnectedClients;
 use super::fair_scheduler::FairScheduler;
@@ -34,10 +35,10 @@ use super::lock_waiters::LockWaiters;
 use super::read_limit::{LimitedReader, ReadLimit};
 use super::watch_patterns::WatchPatterns;
 use super::write_buffer::WriteBuffer;
-use super::{push_stream, requests};
+use super::{idle_clients, push_stream, unary_call};
 
-const REQUEST: &str = "/Request/request";
-const STREAM: &str = "/BiRequestStream/requestBiStream";
+const UNARY_PATH: &str = "/Request/request";
+const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
 /// Maximum size of the HTTP/2 headers of a request, bytes. Tokens travel in the message instead.
 const HEADER_BYTES_MAX: u32 = 16 * 1024;
 /// Size of the HPACK table for headers of requests. The Go SDK sends a new `grpc-timeout` with every call. That fills any
@@ -45,15 +46,13 @@ const HEADER_BYTES_MAX: u32 = 16 * 1024;
 const HEADER_TABLE_BYTES: u32 = 0;
 /// Bytes of pushed messages that may wait for the socket of a client.
 const UNSENT_BYTES_MAX: usize = 64 * 1024;
-/// How long a large response waits for memory. Clients wait for 3 s.
-const ROOM_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long clients may take to move to another node when this one stops.
 const RECONNECT_MAX: Duration = Duration::from_secs(2);
-/// How long connections may take to close then.
+/// How long connections may take to close when the node stops.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
-/// State that all connections share.
-struct Server {
+/// The state that all connections share.
+struct SharedState {
     node: Arc<Node>,
     tls: Option<Tls>,
     patterns: Arc<WatchPatterns>,
@@ -62,12 +61,13 @@ struct Server {
     scheduler: FairScheduler,
 }
 
-/// The stream of a connection.
+/// The TCP or TLS stream of a connection, with limited reads and buffered writes.
 type ConnectionStream = WriteBuffer<LimitedReader<tandem_node::tls::Stream>>;
 
-/// A connection after its handshakes.
+/// A connection whose TLS and HTTP/2 handshakes are complete.
 struct EstablishedConnection {
     connection: Box<Connection<ConnectionStream, Bytes>>,
+    /// A second handle of the stream that `connection` owns, for sending the buffered writes.
     write_buffer: ConnectionStream,
 }
 
@@ -94,15 +94,16 @@ fn serve_until(
         node.connections.get_or_init(|| Arc::clone(&clients) as _);
         node.tasks.keep("idle clients", {
             let clients = Arc::clone(&clients);
-            async move { clients.watch().await }
+            async move { idle_clients::keep_checking(&clients).await }
         });
         node.tasks.keep("rights and place of clients", {
-            let (clients, node) = (Arc::clone(&clients), Arc::clone(&node));
-            async move { clients.follow(&node).await }
+            let clients = Arc::clone(&clients);
+            let node = Arc::clone(&node);
+            async move { clients.keep_reviewing(&node).await }
         });
         // One more than the limit, so that members never wait behind a client that will be refused.
         let connections_max = node.settings.limits.connections.all + 1;
-        let server = Arc::new(Server {
+        let server = Arc::new(SharedState {
             node,
             tls,
             patterns: Arc::default(),
@@ -110,50 +111,53 @@ fn serve_until(
             clients,
             scheduler: FairScheduler::default(),
         });
-        let connection = |stream, peer, stop| connection(stream, peer, Arc::clone(&server), stop);
-        if !listener::serve(listener, connections_max, DRAIN_MAX, shutdown, connection).await {
+        let on_accept = |stream, peer, stop| serve_connection(stream, peer, Arc::clone(&server), stop);
+        let have_all_closed = listener::serve(listener, connections_max, DRAIN_MAX, shutdown, on_accept).await;
+        if !have_all_closed {
             warn!("connections of clients still open after {} s are dropped", DRAIN_MAX.as_secs());
         }
     })
 }
 
-async fn connection(stream: TcpStream, peer: SocketAddr, server: Arc<Server>, stop: CancellationToken) {
+/// Serves one connection until it ends, and then removes everything that its client has registered.
+async fn serve_connection(stream: TcpStream, peer: SocketAddr, server: Arc<SharedState>, stop: CancellationToken) {
     let limits = &server.node.settings.limits;
     listener::tune(&stream, limits.pace.grace);
-    let Some(_place) = server.node.budgets.connections.take(server.node.asker(peer.ip()), 1) else {
+    let Some(_connection_slot) = server.node.budgets.connections.take(server.node.asker(peer.ip()), 1) else {
         return;
     };
     let read_limit = ReadLimit::default();
-    // The beginning and the end are boxed, so that a connection keeps no room for them during its long life.
-    let Some(connection) = Box::pin(begin(stream, peer, &read_limit, &server, &stop)).await else { return };
-    let (patterns, waiters) = (Arc::clone(&server.patterns), Arc::clone(&server.waiters));
+    // The futures of the handshakes and of the clean-up are boxed, so that an idle connection keeps no memory for them.
+    let Some(connection) = Box::pin(establish(stream, peer, &read_limit, &server, &stop)).await else { return };
+    let patterns = Arc::clone(&server.patterns);
+    let waiters = Arc::clone(&server.waiters);
     let client = Client::new(Arc::clone(&server.node), patterns, waiters, server.scheduler.of(peer.ip()), peer);
     server.clients.insert(&client);
-    let moved = async {
+    let moved_away = async {
         stop.cancelled().await;
-        client.reset(None);
+        client.ask_to_reconnect(None);
         sleep(RECONNECT_MAX).await;
     };
-    // A task of its own, so that a call does not poll the other two branches.
-    let exchange = tokio::spawn({
+    // The calls run in a task of their own, so that a call does not poll the other two branches of the `select!`.
+    let calls = tokio::spawn({
         let client = Arc::clone(&client);
-        async move { client.scheduler.run(pin!(exchange(connection, &read_limit, &client))).await }
+        async move { client.scheduler.schedule_every_step(pin!(serve_calls(connection, &read_limit, &client))).await }
     });
     tokio::select! {
-        _ = AbortOnDropHandle::new(exchange) => {}
+        _ = AbortOnDropHandle::new(calls) => {}
         () = client.disconnected() => {}
-        () = moved => {}
+        () = moved_away => {}
     }
     server.clients.remove(&client);
-    client.scheduler.start(Box::pin(client.end(stop.is_cancelled())).as_mut()).await;
+    client.scheduler.schedule_first_step(Box::pin(client.end(stop.is_cancelled())).as_mut()).await;
 }
 
-/// Completes the handshakes of TLS and HTTP/2. `None` if one fails or takes too long, or if the node stops.
-async fn begin(
+/// Completes the handshakes of TLS and HTTP/2. Returns `None` if one fails or takes too long, or if the node stops.
+async fn establish(
     stream: TcpStream,
     peer: SocketAddr,
     read_limit: &ReadLimit,
-    server: &Server,
+    server: &SharedState,
     stop: &CancellationToken,
 ) -> Option<EstablishedConnection> {
     let handshakes = async {
@@ -163,150 +167,85 @@ async fn begin(
         http2.max_header_list_size(HEADER_BYTES_MAX).max_send_buffer_size(UNSENT_BYTES_MAX);
         let write_buffer = WriteBuffer::new(read_limit.limit(stream));
         let mut handshake = http2.handshake(write_buffer.clone());
-        let connection = poll_fn(|context| sending(handshake.poll_unpin(context), &write_buffer, context)).await??;
+        let connection =
+            poll_fn(|context| send_if_pending(handshake.poll_unpin(context), &write_buffer, context)).await??;
         anyhow::Ok(EstablishedConnection { connection: Box::new(connection), write_buffer })
     };
-    let begun = stop.run_until_cancelled(timeout(server.node.settings.limits.idle, handshakes)).await?;
-    begun.unwrap_or_else(|late| Err(late.into())).inspect_err(|error| debug!(%peer, %error, "handshake failed")).ok()
+    let outcome = stop.run_until_cancelled(timeout(server.node.settings.limits.idle, handshakes)).await?;
+    let error = match outcome {
+        Ok(Ok(connection)) => return Some(connection),
+        Ok(Err(error)) => error,
+        Err(elapsed) => elapsed.into(),
+    };
+    debug!(%peer, %error, "handshake failed");
+    None
 }
 
-/// Sends what `h2` has written, once it has nothing else to do.
-fn sending<T>(polled: Poll<T>, write_buffer: &ConnectionStream, context: &mut Context<'_>) -> Poll<io::Result<T>> {
+/// Passes on the result of polling `h2`. If `h2` has to wait, this first sends what it has written.
+fn send_if_pending<T>(
+    polled: Poll<T>,
+    write_buffer: &ConnectionStream,
+    context: &mut Context<'_>,
+) -> Poll<io::Result<T>> {
     if polled.is_pending() {
         ready!(write_buffer.poll_send(context))?;
     }
     polled.map(Ok)
 }
 
-/// Serves the calls of a client until its connection ends.
-async fn exchange(
-    EstablishedConnection { mut connection, write_buffer }: EstablishedConnection,
-    read_limit: &ReadLimit,
-    client: &Arc<Client>,
-) {
-    let (mut calls, mut stream) = (CallLimits::new(client), None);
+/// Accepts the calls of a client until its connection ends.
+async fn serve_calls(established: EstablishedConnection, read_limit: &ReadLimit, client: &Arc<Client>) {
+    let EstablishedConnection { mut connection, write_buffer } = established;
+    let mut limits = CallLimits::new(client);
+    let mut push_task = None;
     loop {
-        let mut has_waited_for_lock = false;
+        let mut begins_burst = false;
         let next = poll_fn(|context| {
             let polled = connection.poll_accept(context);
             if polled.is_pending() {
-                has_waited_for_lock = true;
+                begins_burst = true;
                 read_limit.allow_more(context);
             }
-            sending(polled, &write_buffer, context)
+            send_if_pending(polled, &write_buffer, context)
         });
         let Ok(Some(call)) = next.await else { return };
-        if !calls.count(has_waited_for_lock) {
-            return client.disconnect("the caller's address has too many concurrent calls");
+        let is_within_limit = limits.count_call(begins_burst);
+        if !is_within_limit {
+            client.disconnect("the caller's address has too many concurrent calls");
+            return;
         }
         let (request, mut respond) = match call {
             Ok(call) => call,
+            // `h2` itself has ended the connection, because the client broke the protocol.
             Err(error) if error.is_library() => return client.disconnect(&error.to_string()),
             Err(error) => return debug!(client = %client.id, %error, "connection ended"),
         };
-        let client = Arc::clone(client);
         match request.uri().path() {
-            REQUEST => match calls.admit(&client) {
-                Some(admission) => {
-                    // Most calls wait for nothing, and need no task.
-                    let mut call = Box::pin(unary(client, admission, request.into_body(), respond));
-                    if call.as_mut().now_or_never().is_none() {
-                        tokio::spawn(call);
-                    }
-                }
-                None => {
-                    _ = fail(&mut respond, &Failure(Code::ResourceExhausted, "too many concurrent calls".to_owned()))
-                }
-            },
-            STREAM => {
+            UNARY_PATH => start_unary_call(client, &limits, request.into_body(), respond),
+            STREAM_PATH => {
                 client.opened_stream();
-                // A client has one outbox, so a new stream ends the former one.
-                let task = tokio::spawn(push_stream::run(client, request.into_body(), respond));
-                stream.replace(AbortOnDropHandle::new(task));
+                let task = tokio::spawn(push_stream::run(Arc::clone(client), request.into_body(), respond));
+                // A client has one outbox, so a new stream aborts the previous one.
+                push_task.replace(AbortOnDropHandle::new(task));
             }
             other => {
                 let unknown = format!("Method not found: {}", other.trim_start_matches('/'));
-                let _ = fail(&mut respond, &Failure(Code::Unimplemented, unknown));
+                let _ = unary_call::fail(&mut respond, &Failure(Code::Unimplemented, unknown));
             }
         }
     }
 }
 
-/// Serves a call with one message and one answer.
-async fn unary(
-    client: Arc<Client>,
-    admission: CallPermit,
-    body: RecvStream,
-    mut respond: SendResponse<Bytes>,
-) -> Result<(), h2::Error> {
-    let answered = tokio::select! {
-        biased;
-        // A cancelled call no longer counts against `STREAMS_MAX`, so its work must end.
-        _ = poll_fn(|context| respond.poll_reset(context)) => return Ok(()),
-        answered = answer(&client, body) => answered,
+fn start_unary_call(client: &Arc<Client>, limits: &CallLimits, body: RecvStream, mut respond: SendResponse<Bytes>) {
+    let Some(permit) = limits.admit(client) else {
+        let _ =
+            unary_call::fail(&mut respond, &Failure(Code::ResourceExhausted, "too many concurrent calls".to_owned()));
+        return;
     };
-    match answered {
-        Ok(message) => {
-            let mut outgoing = respond.send_response(frame::head(), false)?;
-            outgoing.send_data(budget::tie(message, admission), false)?;
-            outgoing.send_trailers(frame::success())
-        }
-        Err(failure) => fail(&mut respond, &failure),
+    // Most calls complete without waiting, and then need no task.
+    let mut call = Box::pin(unary_call::serve(Arc::clone(client), permit, body, respond));
+    let is_complete = call.as_mut().now_or_never().is_some();
+    if !is_complete {
+        tokio::spawn(call);
     }
-}
-
-fn fail(respond: &mut SendResponse<Bytes>, failure: &Failure) -> Result<(), h2::Error> {
-    respond.send_response(frame::failure(failure).map(drop), true).map(drop)
-}
-
-/// Reads a request and returns the framed answer.
-async fn answer(client: &Arc<Client>, body: RecvStream) -> Result<Bytes, Failure> {
-    let message = read(client, body).await?;
-    let received = payload::read(message).ok_or_else(|| Failure(Code::Internal, "not a payload".to_owned()))?;
-    let mut share = client.node.budgets.answers.open(client.asker);
-    let give_up = Instant::now() + ROOM_WAIT_MAX;
-    loop {
-        let work = pin!(requests::answer(client, &received));
-        let (kind, json) = client.node.large_requests.handle(received.json.len(), client.asker.is_member, work).await;
-        let message = payload::write(kind, json);
-        let more = message.len().saturating_sub(client.node.settings.limits.small_bytes).saturating_sub(share.amount());
-        if share.grow(more) {
-            return Ok(share.hold(message));
-        }
-        // Only reads have large responses. One waits without its memory, and is then handled again.
-        drop(message);
-        if !share.grow_within(more, give_up.saturating_duration_since(Instant::now())).await {
-            return Err(Failure(
-                Code::ResourceExhausted,
-                "too many responses are waiting to be read by their clients".to_owned(),
-            ));
-        }
-    }
-}
-
-/// Reads the message of a request, within the memory for bodies and the time for its size.
-async fn read(client: &Client, mut body: RecvStream) -> Result<Bytes, Failure> {
-    let limits = &client.node.settings.limits;
-    let exhausted = |what: &str| Failure(Code::ResourceExhausted, what.to_owned());
-    let broken = |error: h2::Error| Failure(Code::Internal, error.to_string());
-    let began = Instant::now();
-    let mut share = client.node.budgets.bodies.open(client.asker);
-    let mut bytes = BytesMut::new();
-    loop {
-        let data = timeout_at(began + limits.pace.time_for(bytes.len()), body.data());
-        let Some(data) = data.await.map_err(|_| exhausted("the message took too long"))? else { break };
-        let data = data.map_err(broken)?;
-        body.flow_control().release_capacity(data.len()).map_err(broken)?;
-        let length = bytes.len() + data.len();
-        if length > limits.message_bytes + PREFIX_BYTES {
-            return Err(exhausted(&format!("the message is too large: {}", tandem_config::validate::too_large())));
-        }
-        let more = length.saturating_sub(limits.small_bytes).saturating_sub(share.amount());
-        if !share.grow_within(more, limits.patience).await {
-            return Err(exhausted("too many messages at once"));
-        }
-        bytes.extend_from_slice(&data);
-    }
-    let message = frame::message(&bytes.freeze(), limits.message_bytes)?;
-    Ok(share.hold(message))
 }

@@ -1,7 +1,8 @@
-//! Sends all frames that `h2` has ready with one system call.
+//! A write buffer that sends all HTTP/2 frames that are ready with one system call.
 //!
-//! `h2` flushes after every frame with more than 256 bytes of data. A response and its trailers would be two packets, and a
-//! list one for each 16 KiB, each of which wakes the client.
+//! The library `h2` flushes after every frame with more than 256 bytes of data. A response and its trailers would then be two
+//! packets, and a long list of instances would be one packet for each 16 KiB. Each packet wakes the client. So this buffer
+//! ignores flushes, and the connection's task sends it when `h2` has nothing more to write.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -12,10 +13,10 @@ use bytes::{Buf as _, BytesMut};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// The most bytes that are gathered. They stay in memory while the client does not read.
+/// The maximum size of the buffer. These bytes stay in memory while the client does not read.
 const BUFFER_BYTES_MAX: usize = 64 * 1024;
 
-/// A stream whose writes wait for [`WriteBuffer::poll_send`]. Clones share it.
+/// A stream whose writes are buffered until [`WriteBuffer::poll_send`] is called. Clones share the stream and the buffer.
 pub(crate) struct WriteBuffer<S>(Arc<Mutex<BufferedStream<S>>>);
 
 struct BufferedStream<S> {
@@ -70,16 +71,19 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for WriteBuffer<S> {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let (mut gathered, bytes) = (self.0.lock(), slices.iter().map(|slice| slice.len()).sum::<usize>());
-        if gathered.unsent.len() + bytes > BUFFER_BYTES_MAX {
-            ready!(gathered.poll_send(context))?;
+        let bytes: usize = slices.iter().map(|slice| slice.len()).sum();
+        let mut buffered = self.0.lock();
+        if buffered.unsent.len() + bytes > BUFFER_BYTES_MAX {
+            ready!(buffered.poll_send(context))?;
         }
         if bytes > BUFFER_BYTES_MAX {
-            return Pin::new(&mut gathered.stream).poll_write_vectored(context, slices);
+            return Pin::new(&mut buffered.stream).poll_write_vectored(context, slices);
         }
-        let room = room_for(bytes, gathered.unsent.len());
-        gathered.unsent.reserve(room);
-        slices.iter().for_each(|slice| gathered.unsent.extend_from_slice(slice));
+        let capacity = capacity_for(bytes, buffered.unsent.len());
+        buffered.unsent.reserve(capacity);
+        for slice in slices {
+            buffered.unsent.extend_from_slice(slice);
+        }
         Poll::Ready(Ok(bytes))
     }
 
@@ -92,17 +96,18 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for WriteBuffer<S> {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let mut gathered = self.0.lock();
-        ready!(gathered.poll_send(context))?;
-        Pin::new(&mut gathered.stream).poll_shutdown(context)
+        let mut buffered = self.0.lock();
+        ready!(buffered.poll_send(context))?;
+        Pin::new(&mut buffered.stream).poll_shutdown(context)
     }
 }
 
-/// The room for a write and for what probably follows it: further frames after a full one, and otherwise trailers.
-fn room_for(bytes: usize, gathered: usize) -> usize {
+/// Returns the capacity to reserve for a write and for what probably follows it. A full frame is followed by further frames,
+/// and a shorter frame by trailers.
+fn capacity_for(bytes: usize, buffered: usize) -> usize {
     const FULL_FRAME: usize = 16 * 1024;
     const TRAILERS: usize = 64;
-    match (gathered, bytes) {
+    match (buffered, bytes) {
         (0, FULL_FRAME..) => BUFFER_BYTES_MAX,
         (0, _) => bytes + TRAILERS,
         _ => bytes,

@@ -1,4 +1,5 @@
-//! MCP servers, agents and prompts (compat/spec/ai-registries.md). Clients poll them; nothing is pushed.
+//! The handlers for the registries of MCP servers, agents and prompts (compat/spec/ai-registries.md). Clients poll these entries,
+//! so nothing is pushed. The endpoints of a server or an agent are ephemeral instances of the client's connection.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -69,7 +70,7 @@ struct PromptRequest {
     md5: String,
 }
 
-/// The field that a response has beside the usual ones.
+/// The one field that a response has besides its result code. Each variant is serialised as a field of that name.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 enum ResponseField<'a> {
@@ -87,13 +88,14 @@ impl From<AiError> for RequestError {
 }
 
 impl ClientRequest<'_> {
-    /// The fields of the request, and its user.
+    /// Authenticates the request, and parses its fields.
     async fn fields_and_user<T: DeserializeOwned>(&self) -> Result<(T, Option<User>), RequestError> {
         let user = self.user().await?;
-        Ok((json::parse(self.json).map_err(|error| RequestError::regular(INVALID_PARAM, error.to_string()))?, user))
+        let fields = json::parse(self.json).map_err(|error| RequestError::regular(INVALID_PARAM, error.to_string()))?;
+        Ok((fields, user))
     }
 
-    /// The user of a client that has logged in although only operators must.
+    /// Returns the user of a client that has sent valid credentials, although only operators must.
     async fn optional_user(&self) -> Option<User> {
         self.client.node.auth().ok()?.identify(self.credentials()).await.ok()
     }
@@ -112,7 +114,7 @@ impl ClientRequest<'_> {
         Ok(Registries::new(configs(self.client)?, &node.naming, state, requester, namespace)?)
     }
 
-    /// A connection has one set of endpoints in a service, as with instances.
+    /// Replaces or removes the endpoints that this connection has in a service.
     async fn set_endpoints(
         &self,
         kind: &str,
@@ -133,7 +135,7 @@ impl ClientRequest<'_> {
 
 fn required<'a>(parameter: &str, value: &'a str) -> Result<&'a str, RequestError> {
     let missing = || RequestError::regular(INVALID_PARAM, format!("parameters `{parameter}` can't be empty or null"));
-    Some(value).filter(|value| !value.trim().is_empty()).ok_or_else(missing)
+    if value.trim().is_empty() { Err(missing()) } else { Ok(value) }
 }
 
 pub(super) async fn release_server(request: ClientRequest<'_>) -> HandlerResult {
@@ -180,26 +182,36 @@ pub(super) async fn release_card(request: ClientRequest<'_>) -> HandlerResult {
 pub(super) async fn query_card(request: ClientRequest<'_>) -> HandlerResult {
     let (fields, user): (AgentRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
-    let (name, registration_type) =
-        (required("agentName", &fields.agent_name)?, fields.registration_type.unwrap_or_default());
+    let name = required("agentName", &fields.agent_name)?;
+    let registration_type = fields.registration_type.unwrap_or_default();
     let card = registries.agent_card(name, &fields.version, &registration_type).await?;
     Ok(success_with(&ResponseField::AgentCardDetailInfo(json::without_nulls(&card))))
 }
 
-/// One endpoint, or with `is_batch` all that the client has of a version.
-pub(super) async fn agent_endpoints(request: ClientRequest<'_>, is_batch: bool) -> HandlerResult {
+/// Registers or deregisters one endpoint of an agent.
+pub(super) async fn agent_endpoint(request: ClientRequest<'_>) -> HandlerResult {
     let (fields, user): (AgentRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
-    let (kind, endpoints) =
-        if is_batch { (REGISTER, fields.endpoints) } else { (&*fields.r#type, fields.endpoint.into_iter().collect()) };
-    if endpoints.len() > LIST_MAX {
-        return Err(RequestError::regular(INVALID_PARAM, format!("a batch has at most {LIST_MAX} endpoints")));
-    }
-    let (service, instances) = registries.agent_endpoints(required("agentName", &fields.agent_name)?, endpoints)?;
-    request.set_endpoints(kind, service, instances).await?;
-    Ok(if is_batch { success_with(&ResponseField::Type(REGISTER_ALL)) } else { success() })
+    let name = required("agentName", &fields.agent_name)?;
+    let (service, instances) = registries.agent_endpoints(name, Vec::from_iter(fields.endpoint))?;
+    request.set_endpoints(&fields.r#type, service, instances).await?;
+    Ok(success())
 }
 
+/// Replaces all endpoints that the client has for one version of an agent.
+pub(super) async fn agent_endpoint_batch(request: ClientRequest<'_>) -> HandlerResult {
+    let (fields, user): (AgentRequest, _) = request.fields_and_user().await?;
+    let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
+    if fields.endpoints.len() > LIST_MAX {
+        return Err(RequestError::regular(INVALID_PARAM, format!("a batch has at most {LIST_MAX} endpoints")));
+    }
+    let name = required("agentName", &fields.agent_name)?;
+    let (service, instances) = registries.agent_endpoints(name, fields.endpoints)?;
+    request.set_endpoints(REGISTER, service, instances).await?;
+    Ok(success_with(&ResponseField::Type(REGISTER_ALL)))
+}
+
+/// Returns a version of a prompt, unless the client has it already.
 pub(super) async fn query_prompt(request: ClientRequest<'_>) -> HandlerResult {
     let (PromptRequest { namespace_id, prompt_key, version, label, md5 }, user) = request.fields_and_user().await?;
     let optional_user;
@@ -221,7 +233,7 @@ pub(super) async fn query_prompt(request: ClientRequest<'_>) -> HandlerResult {
     Ok(registries.with_content(&entry, version, respond).await?)
 }
 
-/// Reads these bytes as every kind of request.
+/// The fuzz target: parses these bytes as every kind of request.
 #[cfg(any(feature = "fuzz", fuzzing))]
 pub(super) fn parse(bytes: &[u8]) {
     let _ = (

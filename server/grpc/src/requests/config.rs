@@ -1,6 +1,9 @@
-//! Configurations (compat/spec/grpc.md §6).
+//! The handlers that read, publish, remove and listen to configurations (compat/spec/grpc.md §6).
+//!
+//! Clients from 3.0 on call the default namespace `public`, and earlier ones leave it empty. The node stores one spelling, but
+//! notifies a listener with the spelling that the client has used.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use serde::Serialize;
 use tandem_auth::User;
@@ -8,8 +11,9 @@ use tandem_auth::resource::{self, Action};
 use tandem_common::clock::now_ms;
 use tandem_common::tasks;
 use tandem_config::key::ConfigKey;
+use tandem_config::labels::Labels;
 use tandem_config::notices::Kind;
-use tandem_config::polls::Protocol;
+use tandem_config::polls::{Protocol, Waiting};
 use tandem_config::probe::Probe;
 use tandem_config::publish::Publication;
 use tandem_config::releases::Reader;
@@ -26,7 +30,7 @@ use super::{
     BoundedList, ClientRequest, HandlerResult, INVALID_PARAM, RequestError, SERVER_ERROR, success, success_with,
 };
 use crate::client::Client;
-use crate::outbox::PushSubject;
+use crate::outbox::{Delivery, PushSubject};
 
 pub(super) const QUERY: &str = "ConfigQueryRequest";
 pub(super) const PUBLISH: &str = "ConfigPublishRequest";
@@ -35,11 +39,12 @@ pub(super) const LISTEN: &str = "ConfigBatchListenRequest";
 
 /// The error code for a missing configuration.
 const NOT_FOUND: u16 = 300;
-/// Room for the fields of an answer besides the content, bytes.
+/// The bytes to reserve for the fields of a response besides the content.
 const FIELD_BYTES: usize = 256;
-/// The SDK that fails at a response with a tag, because it expects a boolean there.
-const PYTHON: &str = "Nacos-Python";
+/// The beginning of the version of the Python SDK. It expects a boolean in the field `tag`, and fails on a text.
+const PYTHON_SDK: &str = "Nacos-Python";
 
+/// The fields of the requests that query, publish or remove one configuration.
 #[derive(Debug, Default)]
 pub(super) struct ConfigRequest {
     data_id: String,
@@ -55,7 +60,7 @@ bean!(ConfigRequest = ConfigRequest::default();
     "dataId" => data_id, "group" => group, "tenant" => tenant, "tag" => tag, "content" => content,
     "casMd5" => cas_md5, "additionMap" => additions);
 
-/// What is published besides the content.
+/// The attributes that a publication has besides its content.
 #[derive(Debug, Default)]
 struct PublishAdditions {
     kind: Option<String>,
@@ -78,50 +83,57 @@ bean!(PublishAdditions = PublishAdditions::default();
     "grayName" => gray_name, "grayRuleExp" => gray_rule);
 
 impl ConfigRequest {
-    /// Clients from 3.0 on call the default namespace `public`.
+    /// Returns the namespace as the node stores it.
     fn tenant(&self) -> &str {
         resource::namespace(java::trim(&self.tenant))
     }
 
-    fn check_spelling(&self) -> Result<(), Rejection> {
-        let misspelled = validate::misspelled(&self.data_id, &self.group, &self.tenant);
-        misspelled.map_or(Ok(()), |parameter| Err(Rejection::Parameter(illegal_characters(parameter))))
+    fn check_characters(&self) -> Result<(), Rejection> {
+        match validate::misspelled(&self.data_id, &self.group, &self.tenant) {
+            Some(parameter) => Err(Rejection::Parameter(illegal_characters(parameter))),
+            None => Ok(()),
+        }
     }
 
     fn key(&self) -> Result<ConfigKey, RequestError> {
-        self.check_spelling()?;
+        self.check_characters()?;
         validate::tenant(&self.tenant)?;
         validate::names(&self.data_id, &self.group)?;
         Ok(ConfigKey::new(java::trim(&self.data_id), &self.group, self.tenant()))
     }
 }
 
+/// Returns the configuration service, unless this node cannot serve current configurations.
 pub(super) fn configs(client: &Client) -> Result<&Arc<Configs>, RequestError> {
     if client.node.has_stale_configs() {
         return Err(RequestError::regular(SERVER_ERROR, "this node is behind the other members; use another node"));
     }
-    let configs = client.node.configs.get().filter(|_| client.node.serves_configs());
-    configs.ok_or_else(|| RequestError::regular(SERVER_ERROR, "this node serves no configurations"))
+    match client.node.configs.get() {
+        Some(configs) if client.node.serves_configs() => Ok(configs),
+        _ => Err(RequestError::regular(SERVER_ERROR, "this node serves no configurations")),
+    }
 }
 
+/// Returns the author and the time of a write, for the history.
 pub(super) fn source(request: &ClientRequest<'_>, user: Option<&User>) -> Source {
     Source { address: request.info.address.clone(), user: user.map(|it| it.name.clone()), now_ms: now_ms() }
 }
 
-/// `ConfigQueryRequest`.
+/// Handles a `ConfigQueryRequest`.
 pub(super) async fn query(request: ClientRequest<'_>) -> HandlerResult {
     let fields: ConfigRequest = request.fields()?;
     let user = request.user().await?;
     validate::tag(&fields.tag)?;
-    let preferred_tag = request.headers.get(labels::TAG).map_or("", String::as_str);
+    let preferred_tag = request.header(labels::TAG).unwrap_or_default();
     let reader = Reader { address: &request.info.address, tag: java::trim(&fields.tag), preferred_tag };
     let configs = configs(request.client)?;
     let key = fields.key()?;
     let served =
         configs.for_requester(request.requester(user.as_ref())).read(&key, reader, &request.info.labels).await?;
-    let named = ConfigKey::new(&fields.data_id, &fields.group, &fields.tenant);
+    // The node records which content a listener has read, so that operators can see whether it is current.
+    let client_key = ConfigKey::new(&fields.data_id, &fields.group, &fields.tenant);
     if reader.tag.is_empty()
-        && let Some(poll) = request.client.listener_poll_id(&named)
+        && let Some(poll) = request.client.listener_poll_id(&client_key)
     {
         let version = served.as_ref().and_then(|served| served.version.as_ref());
         configs.polls.note_read(
@@ -142,7 +154,7 @@ pub(super) async fn query(request: ClientRequest<'_>) -> HandlerResult {
         md5: &release.md5,
         state: ReleaseState { last_modified: release.modified_ms, beta: kind == Kind::Beta },
         tag: match &kind {
-            Kind::Tag(tag) if !request.info.version.starts_with(PYTHON) => Some(java::url_encode(tag)),
+            Kind::Tag(tag) if !request.info.version.starts_with(PYTHON_SDK) => Some(java::url_encode(tag)),
             _ => None,
         },
     });
@@ -163,6 +175,7 @@ struct ReleaseFields<'a> {
     tag: Option<String>,
 }
 
+/// The fields that every `ConfigQueryResponse` has, even one with an error.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ReleaseState {
@@ -170,11 +183,11 @@ pub(super) struct ReleaseState {
     beta: bool,
 }
 
-/// `ConfigPublishRequest`. With `casMd5` only if the present content has this MD5.
+/// Handles a `ConfigPublishRequest`. With `casMd5`, it publishes only if the present content has that MD5.
 pub(super) async fn publish(request: ClientRequest<'_>) -> HandlerResult {
     let fields: ConfigRequest = request.fields()?;
     let user = request.user().await?;
-    fields.check_spelling()?;
+    fields.check_characters()?;
     let additions = fields.additions.unwrap_or_default();
     if !java::is_blank(&additions.gray_name) || !java::is_blank(&additions.gray_rule) {
         return Err(RequestError::regular(
@@ -210,7 +223,7 @@ pub(super) async fn publish(request: ClientRequest<'_>) -> HandlerResult {
     Ok(success())
 }
 
-/// `ConfigRemoveRequest`.
+/// Handles a `ConfigRemoveRequest`.
 pub(super) async fn remove(request: ClientRequest<'_>) -> HandlerResult {
     let fields: ConfigRequest = request.fields()?;
     let user = request.user().await?;
@@ -218,7 +231,8 @@ pub(super) async fn remove(request: ClientRequest<'_>) -> HandlerResult {
     if !java::is_blank(&fields.cas_md5) {
         return Err(RequestError::regular(INVALID_PARAM, validate::NO_CONDITIONAL_DELETION));
     }
-    let (key, configs) = (fields.key()?, configs(request.client)?.for_requester(request.requester(user.as_ref())));
+    let key = fields.key()?;
+    let configs = configs(request.client)?.for_requester(request.requester(user.as_ref()));
     match java::trim(&fields.tag) {
         "" => configs.remove(&key, &source(&request, user.as_ref())).await?,
         tag => configs.remove_special(&key, &Special::Tag(tag.to_owned())).await?,
@@ -235,7 +249,7 @@ pub(super) struct ListenRequest {
 bean!(ListenRequest = ListenRequest { is_listen: true, ..ListenRequest::default() };
     "listen" => is_listen, "configListenContexts" => contexts);
 
-/// A configuration, and the MD5 of what the client has of it.
+/// A configuration that a client listens to, and the MD5 of the content that the client has.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ListenContext {
@@ -250,59 +264,82 @@ bean!(ListenContext = ListenContext::default();
     "dataId" => data_id, "group" => group, "tenant" => tenant, "md5" => md5);
 
 impl ListenContext {
-    /// The configuration as the client names it, which is how it is told.
-    fn named(&self) -> ConfigKey {
+    /// Returns the key in the client's own spelling.
+    fn client_key(&self) -> ConfigKey {
         ConfigKey::new(&self.data_id, &self.group, &self.tenant)
     }
 }
 
-/// `ConfigBatchListenRequest`: listens to configurations until further notice, and answers those that the client has in
-/// another version.
+/// Handles a `ConfigBatchListenRequest`, which adds or removes listeners. The response lists the configurations for which the
+/// client has an outdated content.
 pub(super) async fn listen(request: ClientRequest<'_>) -> HandlerResult {
     let fields: ListenRequest = request.fields()?;
     let user = request.user().await?;
-    let (configs, client) = (configs(request.client)?, request.client);
-    let labels = request.info.labels.with_tag(request.headers.get(labels::TAG).map_or("", String::as_str));
+    let client = request.client;
+    let configs = configs(client)?;
+    let address = &request.info.address;
+    let labels = request.info.labels.with_tag(request.header(labels::TAG).unwrap_or_default());
     let mut changed = Vec::new();
     for context in fields.contexts.0 {
-        let named = context.named();
+        let client_key = context.client_key();
         if !fields.is_listen {
-            client.ignore(&named);
+            client.remove_listener(&client_key);
             continue;
         }
         let tenant = resource::namespace(java::trim(&context.tenant));
         let key = ConfigKey::new(&context.data_id, &context.group, tenant);
         configs.for_requester(request.requester(user.as_ref())).check(&key, Action::Read)?;
         let probe = Probe::from([(key, context.md5.as_str().into())]);
-        // The wait begins before the sums are compared, so that no change falls between the two.
-        let address = request.info.address.clone();
-        let Some(waiting) = configs.polls.wait(Protocol::Grpc, &probe, &address, &labels, client.asker) else {
+        // The wait begins before the MD5 is compared, so that no change falls between the two.
+        let Some(waiting) = configs.polls.wait(Protocol::Grpc, &probe, address, &labels, client.asker) else {
             return Err(RequestError::regular(SERVER_ERROR, "too many listeners are waiting"));
         };
-        if !configs.outdated(&probe, &address, &labels).is_empty() {
+        if !configs.outdated(&probe, address, &labels).is_empty() {
             changed.push(context);
         }
-        let poll = waiting.id();
-        let listener = tasks::spawn({
-            let (listener, named) = (Arc::downgrade(client), named.clone());
-            let labels = labels.clone();
-            async move {
-                let mut waiting = waiting;
-                loop {
-                    waiting.changed().await;
-                    let Some(client) = listener.upgrade() else { return };
-                    // Waits again before the client is told, for the same reason.
-                    let waits_again = waiting.renew(&probe, &address, &labels, client.asker);
-                    tell(&client, &named, false);
-                    if !waits_again {
-                        return;
-                    }
-                }
-            }
-        });
-        client.listen(named, poll, AbortOnDropHandle::new(listener));
+        let poll_id = waiting.id();
+        let listener = ListenerTask {
+            client: Arc::downgrade(client),
+            client_key: client_key.clone(),
+            waiting,
+            probe,
+            address: address.clone(),
+            labels: labels.clone(),
+        };
+        client.add_listener(client_key, poll_id, AbortOnDropHandle::new(tasks::spawn(listener.run())));
     }
     Ok(success_with(&ListenResponse { changed_configs: &changed }))
+}
+
+/// The task that notifies a client of every change of one configuration.
+struct ListenerTask {
+    client: Weak<Client>,
+    /// The key in the client's own spelling.
+    client_key: ConfigKey,
+    waiting: Waiting,
+    probe: Probe,
+    /// The client's address and labels decide which release of the configuration it gets.
+    address: String,
+    labels: Labels,
+}
+
+impl ListenerTask {
+    // An `async fn` would store its argument twice, and a node may have 100,000 listeners.
+    #[allow(clippy::manual_async_fn, reason = "the future is smaller")]
+    fn run(mut self) -> impl Future<Output = ()> {
+        async move {
+            loop {
+                self.waiting.changed().await;
+                let Some(client) = self.client.upgrade() else { return };
+                // The wait is renewed before the client is notified, so that no change falls between the two.
+                let is_renewed = self.waiting.renew(&self.probe, &self.address, &self.labels, client.asker);
+                notify_change(&client, &self.client_key, Delivery::First);
+                if !is_renewed {
+                    return;
+                }
+            }
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -321,11 +358,14 @@ struct ChangeNotification<'a> {
     module: &'a str,
 }
 
-/// Tells a client that a configuration has changed. The client reads it then.
-pub(super) fn tell(client: &Client, named: &ConfigKey, is_repeated: bool) {
-    let [data_id, group, tenant] = &named.parts();
-    let mut fields = JsonBuffer::new();
-    fields.fields(&ChangeNotification { data_id, group, tenant, module: "config" });
-    let subject = PushSubject::Config(named.clone());
-    client.outbox.ask(subject, "ConfigChangeNotifyRequest", &fields.into_bytes(), is_repeated);
+/// Notifies a client that a configuration has changed. The client then queries the content.
+pub(super) fn notify_change(client: &Client, client_key: &ConfigKey, delivery: Delivery) {
+    let [data_id, group, tenant] = &client_key.parts();
+    let notification = ChangeNotification { data_id, group, tenant, module: "config" };
+    client.outbox.push_as(
+        delivery,
+        PushSubject::Config(client_key.clone()),
+        "ConfigChangeNotifyRequest",
+        &notification,
+    );
 }

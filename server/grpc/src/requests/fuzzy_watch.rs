@@ -1,4 +1,8 @@
-//! Fuzzy watches of Nacos 3 clients: which services or configurations exist under a pattern (compat/spec/grpc.md §7).
+//! The handler for fuzzy watches, by which a client of Nacos 3 learns which services or configurations exist under a pattern
+//! (compat/spec/grpc.md §7).
+//!
+//! The client sends the keys that it has. A task first *synchronises* it, by sending the missing keys in batches. After that, the
+//! task sends one message for each key that is added or removed.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -20,17 +24,18 @@ use crate::watch_patterns::{MATCHES_MAX, MatchedKeys, SharedSearch, WatchKind, W
 pub(super) const SERVICES: &str = "NamingFuzzyWatchRequest";
 pub(super) const CONFIGS: &str = "ConfigFuzzyWatchRequest";
 
-/// The official codes for too many patterns, and for too many names of one.
+/// The error code of Nacos for too many patterns.
 const TOO_MANY_PATTERNS: u16 = 50_310;
+/// The error code of Nacos for a pattern that matches too many names.
 const TOO_MANY_MATCHES: u16 = 50_311;
 /// Maximum number of patterns of one connection.
 const WATCHES_MAX: usize = 100;
 /// Names in one message of a synchronisation.
-const BATCH: usize = 100;
-/// Messages that may be under way to the client. Further ones wait.
+const BATCH_SIZE: usize = 100;
+/// A watch sends nothing while this many pushes to the client are unacknowledged.
 const PENDING_MAX: usize = 32;
-/// Time between two searches while names keep changing. Watchers keep the same pace, so one search serves all.
-const PACE: Duration = Duration::from_millis(500);
+/// The time between two searches while names keep changing. All watches wake at the same moment, so one search serves them all.
+const SEARCH_PERIOD: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Default)]
 struct FuzzyWatchRequest {
@@ -44,23 +49,27 @@ bean!(FuzzyWatchRequest = FuzzyWatchRequest::default();
     "groupKeyPattern" => pattern, "watchType" => kind, "receivedGroupKeys" => received,
     "initializing" => is_initializing, "isInitializing" => is_initializing);
 
-/// The names that the two kinds of messages have for the same things.
+/// The request types, field names and values that differ between the watches of services and of configurations.
 struct MessageVocabulary {
     module: &'static str,
+    /// The request type of a batch.
     synchronisation: &'static str,
+    /// The request type of a single change.
     change: &'static str,
+    /// The name of the field with the key.
     key: &'static str,
+    /// The name of the field with the type of a single change.
     change_type: &'static str,
-    /// Of a name in a synchronisation.
+    /// The type of change for a key in a batch.
     added: &'static str,
-    /// Of a name that comes later.
+    /// The type of change for a key that is added after the synchronisation.
     created: &'static str,
     removed: &'static str,
-    /// What the last message of a synchronisation has as its number, and as their total.
+    /// The value of both `currentBatch` and `totalBatch` in the message that ends a synchronisation.
     last_batch: usize,
 }
 
-fn words(kind: WatchKind) -> &'static MessageVocabulary {
+fn vocabulary_of(kind: WatchKind) -> &'static MessageVocabulary {
     match kind {
         WatchKind::Services => &MessageVocabulary {
             module: "naming",
@@ -98,20 +107,18 @@ struct SyncMessage<'a> {
     current_batch: usize,
 }
 
-/// Begins or ends a watch. The client names the keys that it has, and is told the difference.
+/// Handles a request that begins or ends a watch.
 pub(super) async fn watch(request: ClientRequest<'_>, kind: WatchKind) -> HandlerResult {
-    let (fields, client): (FuzzyWatchRequest, _) = (request.fields()?, request.client);
-    let invalid = || {
-        RequestError::regular(
-            INVALID_PARAM,
-            "a pattern must have the form namespace>>group>>name, and at most 2048 bytes",
-        )
+    let fields: FuzzyWatchRequest = request.fields()?;
+    let client = request.client;
+    let Some(pattern) = WatchPattern::parse(kind, &fields.pattern) else {
+        let why = "a pattern must have the form namespace>>group>>name, and at most 2048 bytes";
+        return Err(RequestError::regular(INVALID_PARAM, why));
     };
-    let pattern = WatchPattern::parse(kind, &fields.pattern).ok_or_else(invalid)?;
     match fields.kind.as_str() {
-        "WATCH" => request.permit(&pattern.resource(), Action::Read).await?,
+        "WATCH" => request.check_permission(&pattern.resource(), Action::Read).await?,
         "CANCEL_WATCH" => {
-            client.watch(pattern, None);
+            client.remove_watch(&pattern);
             return Ok(success());
         }
         other => return Err(RequestError::regular(INVALID_PARAM, format!("Unsupported request type {other}"))),
@@ -120,75 +127,88 @@ pub(super) async fn watch(request: ClientRequest<'_>, kind: WatchKind) -> Handle
         WatchKind::Services => client.node.naming.read().names_revision(),
         WatchKind::Configs => config::configs(client)?.cache.names_revision(),
     };
-    let matches = client.patterns.matches(&pattern).filter(|_| client.count_other_watches(&pattern) < WATCHES_MAX);
-    let matches = matches.ok_or_else(|| RequestError::regular(TOO_MANY_PATTERNS, "fuzzy watch pattern over limit"))?;
-    let keys = matches.now(&client.node, &mut revision);
-    let is_cut = keys.len() == MATCHES_MAX;
-    let watcher = FuzzyWatcher { client: Arc::downgrade(client), words: words(kind), matches, revision };
-    client.watch(pattern, Some(AbortOnDropHandle::new(tasks::spawn(async { _ = watcher.run(fields, keys).await }))));
-    match is_cut {
-        true => Err(RequestError::regular(TOO_MANY_MATCHES, "fuzzy watch pattern matched count over limit")),
-        false => Ok(success()),
+    let too_many_patterns = || RequestError::regular(TOO_MANY_PATTERNS, "fuzzy watch pattern over limit");
+    if client.count_other_watches(&pattern) >= WATCHES_MAX {
+        return Err(too_many_patterns());
     }
+    let search = client.patterns.search_for(&pattern).ok_or_else(too_many_patterns)?;
+    let keys = search.current_keys(&client.node, &mut revision);
+    let is_truncated = keys.len() == MATCHES_MAX;
+    let watcher = FuzzyWatcher { client: Arc::downgrade(client), words: vocabulary_of(kind), search, revision };
+    let task = tasks::spawn(async {
+        watcher.run(fields, keys).await;
+    });
+    client.add_watch(pattern, AbortOnDropHandle::new(task));
+    // The watch runs in spite of this error, with the keys that fit.
+    if is_truncated {
+        return Err(RequestError::regular(TOO_MANY_MATCHES, "fuzzy watch pattern matched count over limit"));
+    }
+    Ok(success())
 }
 
+/// The task of one watch. Its methods return `None` when the client is gone.
 struct FuzzyWatcher {
     client: Weak<Client>,
     words: &'static MessageVocabulary,
-    matches: Arc<SharedSearch>,
+    search: Arc<SharedSearch>,
+    /// Changes whenever the node adds or removes a name.
     revision: watch::Receiver<u64>,
 }
 
 impl FuzzyWatcher {
-    /// Tells the client of all changes from the keys that it has, until it is gone.
-    async fn run(mut self, asked: FuzzyWatchRequest, mut keys: Arc<MatchedKeys>) -> Option<()> {
-        self.synchronise(asked, &keys).await?;
+    /// Synchronises the client with `keys`, and then sends it every later change.
+    async fn run(mut self, request: FuzzyWatchRequest, mut keys: Arc<MatchedKeys>) -> Option<()> {
+        self.synchronise(request, &keys).await?;
         loop {
             self.revision.changed().await.ok()?;
-            let now = self.matches.now(&self.client.upgrade()?.node, &mut self.revision);
+            let now = self.search.current_keys(&self.client.upgrade()?.node, &mut self.revision);
             for key in now.difference(&keys) {
-                self.change(key, self.words.created).await?;
+                self.send_change(key, self.words.created).await?;
             }
-            self.removals(&keys, &now).await?;
+            self.send_removals(&keys, &now).await?;
             keys = now;
-            clock::next_tick(PACE).await;
+            clock::next_tick(SEARCH_PERIOD).await;
         }
     }
 
-    async fn synchronise(&self, asked: FuzzyWatchRequest, keys: &MatchedKeys) -> Option<()> {
+    async fn synchronise(&self, request: FuzzyWatchRequest, keys: &MatchedKeys) -> Option<()> {
         let MessageVocabulary { module, synchronisation, key, added, last_batch, .. } = *self.words;
-        let received: MatchedKeys = asked.received.0.into_iter().map(Arc::from).collect();
+        let received: MatchedKeys = request.received.0.into_iter().map(Arc::from).collect();
         let new: Vec<_> = keys.difference(&received).collect();
         let message = |sync_type, current_batch, batch: &[&Arc<str>]| SyncMessage {
             module,
             sync_type,
-            group_key_pattern: &asked.pattern,
+            group_key_pattern: &request.pattern,
             contexts: batch.iter().map(|name| json!({key: name, "changedType": added})).collect(),
-            total_batch: new.len().div_ceil(BATCH),
+            total_batch: new.len().div_ceil(BATCH_SIZE),
             current_batch,
         };
-        let sync_type = if asked.is_initializing { "FUZZY_WATCH_INIT_NOTIFY" } else { "FUZZY_WATCH_DIFF_SYNC_NOTIFY" };
-        for (at, batch) in new.chunks(BATCH).enumerate() {
+        let sync_type =
+            if request.is_initializing { "FUZZY_WATCH_INIT_NOTIFY" } else { "FUZZY_WATCH_DIFF_SYNC_NOTIFY" };
+        for (at, batch) in new.chunks(BATCH_SIZE).enumerate() {
             self.send(synchronisation, &message(sync_type, at + 1, batch)).await?;
         }
-        // The Java client takes every service in a synchronisation for an added one.
-        self.removals(&received, keys).await?;
-        if asked.is_initializing {
+        // Removals are sent one by one, because the Java client treats every service in a batch as added.
+        self.send_removals(&received, keys).await?;
+        if request.is_initializing {
             let last = message("FINISH_FUZZY_WATCH_INIT_NOTIFY", last_batch, &[]);
             self.send(synchronisation, &SyncMessage { total_batch: last_batch, ..last }).await?;
         }
         Some(())
     }
 
-    async fn removals(&self, before: &MatchedKeys, now: &MatchedKeys) -> Option<()> {
-        // A key that is missing from a list that was cut may still exist.
-        for key in before.difference(now).filter(|_| now.len() < MATCHES_MAX) {
-            self.change(key, self.words.removed).await?;
+    async fn send_removals(&self, before: &MatchedKeys, now: &MatchedKeys) -> Option<()> {
+        // A key that is missing from a truncated result may still exist.
+        if now.len() >= MATCHES_MAX {
+            return Some(());
+        }
+        for key in before.difference(now) {
+            self.send_change(key, self.words.removed).await?;
         }
         Some(())
     }
 
-    async fn change(&self, name: &str, what: &str) -> Option<()> {
+    async fn send_change(&self, name: &str, what: &str) -> Option<()> {
         let MessageVocabulary { module, change, key, change_type, .. } = *self.words;
         let fields =
             json!({"module": module, "syncType": "FUZZY_WATCH_RESOURCE_CHANGED", key: name, change_type: what});
@@ -198,17 +218,17 @@ impl FuzzyWatcher {
     async fn send(&self, kind: &'static str, fields: &impl Serialize) -> Option<()> {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         while self.client.upgrade()?.outbox.pending_count() >= PENDING_MAX {
-            tokio::time::sleep(PACE / 25).await;
+            tokio::time::sleep(SEARCH_PERIOD / 25).await;
         }
-        self.client.upgrade()?.outbox.request(PushSubject::Watch(NUMBER.fetch_add(1, Ordering::Relaxed)), kind, fields);
+        self.client.upgrade()?.outbox.push(PushSubject::Watch(NUMBER.fetch_add(1, Ordering::Relaxed)), kind, fields);
         Some(())
     }
 }
 
-/// Reads these bytes as a request.
+/// The fuzz target: parses these bytes as a request.
 #[cfg(any(feature = "fuzz", fuzzing))]
 pub(super) fn parse(json: &[u8]) {
-    if let Ok(asked) = tandem_java::jackson::read_bytes::<FuzzyWatchRequest>(json) {
-        let _ = WatchPattern::parse(WatchKind::Services, &asked.pattern).map(|pattern| pattern.resource());
+    if let Ok(request) = tandem_java::jackson::read_bytes::<FuzzyWatchRequest>(json) {
+        let _ = WatchPattern::parse(WatchKind::Services, &request.pattern).map(|pattern| pattern.resource());
     }
 }

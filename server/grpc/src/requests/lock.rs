@@ -1,8 +1,12 @@
-//! The distributed locks of Nacos 3 clients (compat/spec/grpc.md §9).
+//! The handler for the distributed locks of Nacos 3 clients (compat/spec/grpc.md §9).
+//!
+//! There are two kinds of locks. The lock of Nacos 3.0 belongs to a client. From Nacos 3.3 on, a lock can have an *owner*, which is
+//! one thread of the client. Only an owner can wait for a lock, renew it, or enter it again.
 
 use std::time::Duration;
 
 use serde::Serialize;
+use tandem_auth::User;
 use tandem_auth::resource::{self, Action};
 use tandem_common::compat::Behaviour;
 use tandem_java::jackson::bean;
@@ -22,9 +26,9 @@ pub(super) const OPERATION: &str = "LockOperationRequest";
 /// The types of clients from 3.3 on, whose locks have owners.
 const REENTRANT: &str = "REENTRANT";
 const NON_REENTRANT: &str = "NON_REENTRANT";
-/// A grant that has taken longer is renewed before the client hears of it.
-const PROMPT: Duration = Duration::from_millis(250);
-/// How long a renewal is repeated, and the pause between two attempts. The Java client waits for 15 s.
+/// A lock whose acquisition has taken longer than this is renewed before the client is told.
+const SLOW_ACQUISITION: Duration = Duration::from_millis(250);
+/// How long a failing renewal is retried. The Java client waits for 15 s.
 const RENEWAL_MAX: Duration = Duration::from_secs(14);
 const RENEWAL_PAUSE: Duration = Duration::from_millis(100);
 
@@ -41,8 +45,9 @@ struct LockInstance {
     key: Option<String>,
     lock_type: Option<String>,
     owner: Option<String>,
-    /// Durations, ms: of the lock, and of the wait for it.
+    /// How long the lock is held, in milliseconds.
     expired_time: Option<i64>,
+    /// How long the owner waits for the lock, in milliseconds.
     wait_time: Option<i64>,
 }
 
@@ -70,7 +75,7 @@ struct LockResult {
 }
 
 impl LockInstance {
-    /// The owner, if the type has one.
+    /// Validates the fields. Returns the owner, if the type of the lock has owners.
     fn checked_owner(&self, node: &Node) -> Result<Option<&str>, RequestError> {
         let missing = || RequestError::regular(NO_CODE, "lockType or lockKey is null.");
         let (key, lock_type) = self.key.as_deref().zip(self.lock_type.as_deref()).ok_or_else(missing)?;
@@ -93,82 +98,125 @@ impl LockInstance {
     }
 }
 
+/// The operations that a client can request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum LockAction {
+    Acquire,
+    Release,
+    Renew,
+    CancelWait,
+}
+
+impl LockAction {
+    fn parse(text: &str) -> Option<Self> {
+        match text {
+            "ACQUIRE" => Some(LockAction::Acquire),
+            "RELEASE" => Some(LockAction::Release),
+            "RENEW" => Some(LockAction::Renew),
+            "CANCEL_WAIT" => Some(LockAction::CancelWait),
+            _ => None,
+        }
+    }
+}
+
+fn unknown_action() -> RequestError {
+    RequestError::regular(NO_CODE, "There is no Handler of such operations!")
+}
+
+/// Handles a `LockOperationRequest`.
 pub(super) async fn operation(request: ClientRequest<'_>) -> HandlerResult {
-    let (client, node) = (request.client, &request.client.node);
+    let client = request.client;
+    let node = &client.node;
     if !node.replication.has_locks() {
         return Err(RequestError::regular(NOT_IMPLEMENTED, "A cluster of Nacos 2.x has no locks."));
     }
     let user = request.user().await?;
     let LockOperationRequest { action, lock } = request.fields()?;
     let lock = lock.ok_or_else(|| RequestError::regular(INVALID_PARAM, "the request has no LockInstance"))?;
-    let unknown = || RequestError::regular(NO_CODE, "There is no Handler of such operations!");
-    if !["ACQUIRE", "RELEASE", "RENEW", "CANCEL_WAIT"].contains(&action.as_str()) {
-        return Err(unknown());
-    }
+    let action = LockAction::parse(&action).ok_or_else(unknown_action)?;
     let owner = lock.checked_owner(node)?;
-    let (key, lock_type) = (lock.key.as_deref().unwrap_or_default(), lock.lock_type.as_deref().unwrap_or_default());
+    let key = lock.key.as_deref().unwrap_or_default();
+    let lock_type = lock.lock_type.as_deref().unwrap_or_default();
+
     // Nacos 3.3 has introduced both the owners and the permission.
-    if let Some(user) = &user
-        && (owner.is_some() || node.compat().has(Behaviour::LockPermissions))
-    {
+    let needs_permission = owner.is_some() || node.compat().has(Behaviour::LockPermissions);
+    if needs_permission && let Some(user) = &user {
         user.check(&resource::of_lock(key), Action::Write)?;
     }
+
+    let holder = holder_of(&request, user, key, owner);
+    let lease = Lease { holder, ms: node.settings.locks.granted_ms(lock.expired_time.unwrap_or(-1)) };
+    let outcome = match action {
+        LockAction::Acquire if lock_type == REENTRANT => acquire(node, key, LockOperation::Enter, lease).await,
+        LockAction::Acquire => acquire(node, key, LockOperation::Acquire, lease).await,
+        LockAction::Release if owner.is_none() && node.settings.locks.anybody_releases => {
+            node.replication.lock(node, key, &LockOperation::ReleaseAny).await
+        }
+        LockAction::Release => release(client, key, lease.holder).await,
+        LockAction::Renew if owner.is_some() => renew(node, key, lease).await,
+        LockAction::Renew => return Err(unknown_action()),
+        LockAction::CancelWait => Ok(Some(0)),
+    };
+    let hold_count = outcome.map_err(lock_error)?;
+    let Some(owner) = owner else {
+        return Ok(success_with(&LockOperationResponse { result: hold_count.is_some(), lock_result: None }));
+    };
+
+    let wait_position = update_wait(WaitRequest { client, key, lock_type, owner }, action, lock.wait_time, hold_count)?;
+    if wait_position.is_some() {
+        // A position in this node's queue is of no use to a client that is moving to another node.
+        client.wait_for_reconnect().await;
+    }
+    let error_message = match (hold_count, action) {
+        (Some(_), _) => None,
+        (None, LockAction::Acquire) => Some("the lock is held"),
+        (None, _) => Some("this owner does not hold the lock"),
+    };
+    let success = hold_count.is_some();
+    let lock_result = LockResult { success, reentrant_count: hold_count.unwrap_or(0), wait_position, error_message };
+    Ok(success_with(&LockOperationResponse { result: success, lock_result: Some(lock_result) }))
+}
+
+/// Returns the identity under which the sender of a request holds a lock.
+fn holder_of(request: &ClientRequest<'_>, user: Option<User>, key: &str, owner: Option<&str>) -> Holder {
+    let node = &request.client.node;
     let mut holder = Holder {
-        user: user.map(|user| user.name.clone()).unwrap_or_default(),
+        user: user.map(|user| user.name).unwrap_or_default(),
         address: request.info.address.clone(),
-        connection: client.id.to_string(),
+        connection: request.client.id.to_string(),
         owner: owner.map(str::to_owned),
         ..Holder::default()
     };
+    // Without an owner, only these details let the client release the lock after it has reconnected.
     if owner.is_none() {
         node.members.self_address().clone_into(&mut holder.member);
         holder.has_lookalike = node.read_locks(|table| table.has_lookalike(key, &holder));
     }
-    let lease = Lease { holder, ms: node.settings.locks.granted_ms(lock.expired_time.unwrap_or(-1)) };
-    let depth = match action.as_str() {
-        "ACQUIRE" if lock_type == REENTRANT => acquire(node, key, LockOperation::Enter, lease).await,
-        "ACQUIRE" => acquire(node, key, LockOperation::Acquire, lease).await,
-        "RELEASE" if owner.is_none() && node.settings.locks.anybody_releases => {
-            node.replication.lock(node, key, &LockOperation::ReleaseAny).await
-        }
-        "RELEASE" => release(client, key, lease.holder).await,
-        "RENEW" if owner.is_some() => renew(node, key, lease).await,
-        "CANCEL_WAIT" => Ok(Some(0)),
-        _ => return Err(unknown()),
-    };
-    let depth = depth.map_err(refusal)?;
-    let of_owner =
-        |owner| outcome_for_owner(WaitRequest { client, key, lock_type, owner }, &action, lock.wait_time, depth);
-    let lock_result = owner.map(of_owner).transpose()?;
-    if lock_result.as_ref().is_some_and(|result| result.wait_position.is_some()) {
-        // A place at this node is of no use to a client that leaves it.
-        client.wait_for_reconnect().await;
-    }
-    Ok(success_with(&LockOperationResponse { result: depth.is_some(), lock_result }))
+    holder
 }
 
-/// Begins or ends the wait of an owner. `depth` is the result of its operation.
-fn outcome_for_owner(
-    wish: WaitRequest<'_>,
-    action: &str,
+/// Begins or ends the wait of an owner, after its operation. Returns the owner's position in the queue if it waits.
+fn update_wait(
+    request: WaitRequest<'_>,
+    action: LockAction,
     wait_ms: Option<i64>,
-    depth: Option<u32>,
-) -> Result<LockResult, RequestError> {
-    let (waiters, mut wait_position) = (&wish.client.waiters, None);
-    match (action, depth, wait_ms) {
-        ("ACQUIRE", None, Some(wait_ms @ 1..)) => {
-            let place = waiters.join(wish, Duration::from_millis(wait_ms.unsigned_abs()));
-            wait_position = Some(place.map_err(|why| RequestError::regular(INVALID_PARAM, why))?);
-        }
-        ("ACQUIRE" | "CANCEL_WAIT", ..) => waiters.leave(wish),
-        _ => {}
+    hold_count: Option<u32>,
+) -> Result<Option<usize>, RequestError> {
+    let waiters = &request.client.waiters;
+    if action == LockAction::Acquire
+        && hold_count.is_none()
+        && let Some(wait_ms @ 1..) = wait_ms
+    {
+        let position = waiters.join(request, Duration::from_millis(wait_ms.unsigned_abs()));
+        return position.map(Some).map_err(|why| RequestError::regular(INVALID_PARAM, why));
     }
-    let cause = if action == "ACQUIRE" { "the lock is held" } else { "this owner does not hold the lock" };
-    let error_message = depth.is_none().then_some(cause);
-    Ok(LockResult { success: depth.is_some(), reentrant_count: depth.unwrap_or(0), wait_position, error_message })
+    if matches!(action, LockAction::Acquire | LockAction::CancelWait) {
+        waiters.leave(request);
+    }
+    Ok(None)
 }
 
-fn refusal(error: NamingError) -> RequestError {
+fn lock_error(error: NamingError) -> RequestError {
     match error {
         // After an `ErrorResponse` the Java client would repeat the operation, whose outcome may be unknown.
         NamingError::Nacos(_, why) => RequestError::regular(SERVER_ERROR, why),
@@ -176,17 +224,18 @@ fn refusal(error: NamingError) -> RequestError {
     }
 }
 
-/// How often the lock is held after an operation. `None` if its state does not admit the operation.
+/// How many times the caller holds the lock after an operation. `None` if the state of the lock does not allow the operation.
 type HoldCount = Result<Option<u32>, NamingError>;
 
-/// Takes a lock. Other nodes count its time from their entry. If this node was slow, that time may be over, so it renews the lock.
+/// Acquires a lock. The other nodes count its lifetime from the moment at which they applied the log entry. If this node was slow,
+/// that lifetime may be over already, so it renews the lock.
 async fn acquire(node: &Node, key: &str, operation: fn(Lease) -> LockOperation, lease: Lease) -> HoldCount {
     let began = Instant::now();
-    let depth = node.replication.lock(node, key, &operation(lease.clone())).await?;
-    if depth.is_some() && began.elapsed() > PROMPT {
+    let hold_count = node.replication.lock(node, key, &operation(lease.clone())).await?;
+    if hold_count.is_some() && began.elapsed() > SLOW_ACQUISITION {
         return node.replication.lock(node, key, &LockOperation::Renew(lease)).await;
     }
-    Ok(depth)
+    Ok(hold_count)
 }
 
 /// Renews the lock of an owner. After one failure the Java client never renews it again, so this outlasts a change of the leader.
@@ -205,12 +254,12 @@ async fn renew(node: &Node, key: &str, lease: Lease) -> HoldCount {
     Err(NamingError::Nacos(SERVER_ERROR, cause))
 }
 
-/// Releases a lock that a client holds, or that it has held over a connection that has ended.
+/// Releases a lock that the client holds, also if it acquired the lock over an earlier connection that has ended.
 async fn release(client: &Client, key: &str, holder: Holder) -> HoldCount {
     let node = &client.node;
-    let depth = node.replication.lock(node, key, &LockOperation::release(holder.clone())).await?;
-    if depth.is_some() {
-        return Ok(depth);
+    let hold_count = node.replication.lock(node, key, &LockOperation::release(holder.clone())).await?;
+    if hold_count.is_some() {
+        return Ok(hold_count);
     }
     match node.read_locks(|table| table.former_self(key, &holder, client.connected.elapsed())) {
         Some(former) if node.has_connection_ended(&former.member, &former.connection).await => {

@@ -1,59 +1,41 @@
-//! What clients ask: each request has one answer (compat/spec/grpc.md §3). The official checks come first, in their
-//! order: the node serves, the request exists, the connection is set up.
+//! Dispatches each request of a client to its handler, and writes the response (compat/spec/grpc.md §3).
+//!
+//! The general checks come first, in the same order as in Nacos: the node must serve clients, the request type must exist, and
+//! the connection must be set up. The handlers are in one module for each subject.
 
 mod ai;
+mod bounded_list;
+mod client_request;
 mod config;
+mod error;
 mod fuzzy_watch;
 mod lock;
 mod naming;
 
-use std::collections::HashMap;
-use std::fmt;
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use serde::Serialize;
-use serde::de::{Deserializer, Error, SeqAccess, Visitor};
-use tandem_auth::resource::Action;
-use tandem_auth::{Credentials, Denied, User};
-use tandem_common::telemetry::{audit, metrics};
-use tandem_config::error::ConfigError;
-use tandem_config::permitted::{AccessError, Requester};
-use tandem_database::DatabaseError;
+use tandem_common::telemetry::metrics;
 use tandem_grpc_wire::payload::Received;
-use tandem_java::jackson::{self, Jackson, Lenient};
-use tandem_naming::error::NamingError;
+use tandem_java::jackson;
 use tandem_naming::json::JsonBuffer;
-use tandem_naming_service::rules::Rejection;
 use tandem_node::large_requests;
 
-use super::client::{Client, ClientInfo};
-use super::outbox::PushSubject;
+use self::bounded_list::{BoundedList, LIST_MAX};
+use self::client_request::ClientRequest;
+use self::error::{
+    ErrorForm, INVALID_PARAM, INVALID_SERVER_STATUS, NO_CODE, NO_HANDLER, NOT_IMPLEMENTED, NOT_MODIFIED, RequestError,
+    SERVER_ERROR, UN_REGISTER,
+};
+use super::client::Client;
+use super::outbox::{Delivery, PushSubject};
 use super::watch_patterns::WatchKind;
-
-/// Maximum number of instances or configurations in one request.
-const LIST_MAX: usize = 10_000;
-
-/// Maximum length of a token that a connection keeps unchecked.
-const TOKEN_BYTES_MAX: usize = 2048;
-
-/// Codes in answers, as in the official `NacosException`.
-const NOT_MODIFIED: u16 = 304;
-const INVALID_PARAM: u16 = 400;
-const NO_RIGHT: u16 = 403;
-const SERVER_ERROR: u16 = 500;
-const INVALID_SERVER_STATUS: u16 = 300;
-const UN_REGISTER: u16 = 301;
-const NO_HANDLER: u16 = 302;
-const NOT_IMPLEMENTED: u16 = 501;
-/// Official nodes give no code when they lack an operation on a lock, or its type.
-const NO_CODE: u16 = 0;
 
 /// The request by which an idle client tests its connection.
 const HEALTH_CHECK: &str = "HealthCheckRequest";
 
-/// Every request with the type of its answer.
+/// Every request type that this node handles, with the type of its response.
 const RESPONSE_TYPES: [(&str, &str); 23] = [
     ("ServerCheckRequest", "ServerCheckResponse"),
     (HEALTH_CHECK, "HealthCheckResponse"),
@@ -80,112 +62,34 @@ const RESPONSE_TYPES: [(&str, &str); 23] = [
     (lock::OPERATION, "LockOperationResponse"),
 ];
 
-/// Words in the requests of the modules of Nacos 3 that this node lacks.
-const NOT_OFFERED: [&str; 4] = ["Mcp", "Agent", "Prompt", "Skill"];
+/// A request type with one of these words belongs to the AI module of Nacos 3, of which this node has only a part.
+const AI_REQUEST_WORDS: [&str; 4] = ["Mcp", "Agent", "Prompt", "Skill"];
 
-/// The type of the answer to a request. `None` if no Nacos knows the request.
-fn response_type_of(request: &str) -> Option<&'static str> {
-    let usual = RESPONSE_TYPES.iter().find(|(known, _)| *known == request).map(|(_, answer)| *answer);
-    // Every client can read this type, and looks at the result before it expects its own.
-    usual.or_else(|| NOT_OFFERED.iter().any(|word| request.contains(word)).then_some("HealthCheckResponse"))
+fn known_types(request_type: &str) -> Option<(&'static str, &'static str)> {
+    RESPONSE_TYPES.iter().copied().find(|(known, _)| *known == request_type)
 }
 
-/// A request that is refused.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct RequestError {
-    form: ErrorForm,
-    code: u16,
-    message: String,
-}
-
-/// How official nodes answer a refusal. After an `ErrorResponse` the Java client moves to another node, so what only Tandem
-/// rejects gets the usual answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ErrorForm {
-    /// An `ErrorResponse` of the port itself.
-    Port,
-    /// An `ErrorResponse` for an exception of the handler, with the code as its result.
-    Thrown,
-    /// The usual answer, with an error in it.
-    Regular,
-}
-
-impl RequestError {
-    fn port(code: u16, message: &str) -> Self {
-        RequestError { form: ErrorForm::Port, code, message: message.to_owned() }
+/// Returns the type of the response to a request. Returns `None` for a request that no version of Nacos has.
+fn response_type_of(request_type: &str) -> Option<&'static str> {
+    if let Some((_, response_type)) = known_types(request_type) {
+        return Some(response_type);
     }
-
-    fn thrown(code: u16, message: impl Into<String>) -> Self {
-        RequestError { form: ErrorForm::Thrown, code, message: message.into() }
-    }
-
-    fn regular(code: u16, message: impl Into<String>) -> Self {
-        RequestError { form: ErrorForm::Regular, code, message: message.into() }
-    }
+    // Every client can parse this type, and checks the result code before it checks the type.
+    let is_ai_request = AI_REQUEST_WORDS.iter().any(|word| request_type.contains(word));
+    is_ai_request.then_some("HealthCheckResponse")
 }
 
-impl From<NamingError> for RequestError {
-    fn from(error: NamingError) -> Self {
-        match &error {
-            NamingError::Illegal(message) => RequestError::regular(INVALID_PARAM, message),
-            NamingError::Nacos(code @ ..SERVER_ERROR, message) => RequestError::regular(*code, message),
-            NamingError::Nacos(code, message) => RequestError::thrown(*code, message),
-            NamingError::NeedsConsensus(_) => RequestError::thrown(SERVER_ERROR, error.to_string()),
-            NamingError::Internal(_) => RequestError::regular(SERVER_ERROR, error.to_string()),
-        }
-    }
-}
-
-impl From<Rejection> for RequestError {
-    fn from(rejection: Rejection) -> Self {
-        match rejection {
-            Rejection::Parameter(message) => {
-                RequestError::regular(INVALID_PARAM, format!("Param check invalid:{message}"))
-            }
-            Rejection::Instance(_) | Rejection::WatchKind(_) => {
-                RequestError::thrown(INVALID_PARAM, rejection.to_string())
-            }
-            Rejection::MixedCluster(message) => RequestError::regular(INVALID_PARAM, message),
-            Rejection::Failed(error) => error.into(),
-        }
-    }
-}
-
-impl From<Denied> for RequestError {
-    fn from(denied: Denied) -> Self {
-        let code = if denied.is_undecided() { SERVER_ERROR } else { NO_RIGHT };
-        RequestError::regular(code, denied.to_string())
-    }
-}
-
-impl From<ConfigError> for RequestError {
-    fn from(error: ConfigError) -> Self {
-        let code = if matches!(error, ConfigError::Illegal(_)) { INVALID_PARAM } else { SERVER_ERROR };
-        RequestError::regular(code, error.to_string())
-    }
-}
-
-impl From<AccessError> for RequestError {
-    fn from(error: AccessError) -> Self {
-        error.convert()
-    }
-}
-
-impl From<DatabaseError> for RequestError {
-    fn from(error: DatabaseError) -> Self {
-        ConfigError::from(error).into()
-    }
-}
-
-/// An answer that is being written: the fields that all answers have, to which a handler adds its own.
+/// The result of a handler. The buffer has the JSON of the response without its closing brace, so that fields can be added.
 type HandlerResult = Result<JsonBuffer, RequestError>;
 
+/// Begins a successful response.
 fn success() -> JsonBuffer {
     let mut json = JsonBuffer::new();
     json.raw("{\"resultCode\":200,\"errorCode\":0,\"success\":true");
     json
 }
 
+/// Begins a successful response that has the fields of this struct.
 fn success_with(fields: &impl Serialize) -> JsonBuffer {
     let mut json = success();
     json.fields(fields);
@@ -206,100 +110,67 @@ struct ErrorResponse {
     error_code: u16,
     message: String,
     success: bool,
-    /// Numbers and booleans of the usual response are never left out.
+    /// The numbers and booleans of a `ConfigQueryResponse`, which Nacos sends even with an error.
     #[serde(flatten)]
-    of_query: Option<config::ReleaseState>,
+    query_fields: Option<config::ReleaseState>,
 }
 
-/// A request of a client whose connection is set up.
-struct ClientRequest<'a> {
-    client: &'a Arc<Client>,
-    info: &'a ClientInfo,
-    headers: &'a HashMap<String, String>,
-    json: &'a [u8],
-}
-
-impl ClientRequest<'_> {
-    /// Reads the fields of the request.
-    fn fields<'de, T: Jackson<'de>>(&'de self) -> Result<T, RequestError> {
-        jackson::read_bytes(self.json).map_err(|error| RequestError::regular(INVALID_PARAM, error.to_string()))
-    }
-
-    /// The credentials in the headers.
-    fn credentials(&self) -> Credentials<'_> {
-        let header = |name| self.headers.get(name).map(String::as_str).filter(|text| !text.is_empty());
-        let bearer = header("authorization").and_then(|text| text.strip_prefix("Bearer "));
-        Credentials {
-            token: bearer.or_else(|| header("accessToken")),
-            login: header("username").zip(header("password")),
-            asker: self.client.asker,
-            is_operator: false,
-        }
-    }
-
-    /// The user with the token in the headers. `None` if callers need not log in.
-    async fn user(&self) -> Result<Option<User>, RequestError> {
-        let node = &self.client.node;
-        let credentials = self.credentials();
-        if !node.needs_login() {
-            credentials
-                .token
-                .filter(|token| token.len() <= TOKEN_BYTES_MAX)
-                .into_iter()
-                .for_each(|token| self.client.note_unchecked_token(token));
-            return Ok(None);
-        }
-        if credentials.token.is_none() && credentials.login.is_none() {
-            audit::denied("request", "gRPC", "no credentials");
-        }
-        let user = node.auth()?.identify(credentials).await?;
-        self.client.note_user(&user);
-        Ok(Some(user))
-    }
-
-    /// The sender of the request, given the result of [`ClientRequest::user`].
-    fn requester<'u>(&self, user: Option<&'u User>) -> Requester<'u> {
-        match user {
-            None if self.client.node.needs_operator_login() => Requester::OpenClient(None),
-            user => user.into(),
-        }
-    }
-
-    /// Checks the permission for a resource, if callers must log in.
-    async fn permit(&self, resource: &str, action: Action) -> Result<(), RequestError> {
-        Ok(self.user().await?.map_or(Ok(()), |user| user.check(resource, action))?)
-    }
-}
-
-/// Answers a request. Returns the type of the answer, and its JSON.
-pub(super) async fn answer(client: &Arc<Client>, received: &Received) -> (&'static str, Vec<u8>) {
-    let kind = response_type_of(&received.kind);
-    let work = dispatch(client, received, kind.is_some());
-    let measured = metrics::GrpcRequest::begin();
+/// Handles a request, and records it in the metrics. Returns the type of the response, and its JSON.
+pub(super) async fn handle(client: &Arc<Client>, received: &Received) -> (&'static str, Vec<u8>) {
+    let response_type = response_type_of(&received.kind);
+    let work = dispatch(client, received, response_type.is_some());
+    let measurement = metrics::GrpcRequest::begin();
     let result = client.node.audit().scope("grpc", Some(client.asker.address), "", work).await;
-    // Clients could invent any number of types.
-    let class = RESPONSE_TYPES.iter().find(|(known, _)| *known == received.kind).map_or("Other", |(known, _)| known);
-    // A client that has the present prompt is told so by an error.
-    measured.end(class, result.as_ref().err().map(|refusal| refusal.code).filter(|code| *code != NOT_MODIFIED));
-    if let Err(RequestError { code: NO_CODE | NO_HANDLER | NOT_IMPLEMENTED, message, .. }) = &result {
-        let version = client.info().map(|info| info.version.clone()).unwrap_or_default();
-        client.node.lacking_requests.note(&format!("{}: {message}", received.kind), &version);
-    }
+
+    // Unknown types share one label, because clients could invent any number of them.
+    let type_label = known_types(&received.kind).map_or("Other", |(request_type, _)| request_type);
+    // `NOT_MODIFIED` is no failure: it tells a client that it has the current prompt.
+    let error_code = result.as_ref().err().map(|error| error.code).filter(|code| *code != NOT_MODIFIED);
+    measurement.end(type_label, error_code);
+
     match result {
         Ok(mut json) => {
             json.raw("}");
-            (kind.unwrap_or("ErrorResponse"), json.into_bytes())
+            (response_type.unwrap_or("ErrorResponse"), json.into_bytes())
         }
-        Err(RequestError { form, code, message }) => {
-            let result_code = if form == ErrorForm::Thrown { code } else { SERVER_ERROR };
-            let of_query = (form == ErrorForm::Regular && received.kind == config::QUERY).then(Default::default);
-            let response = ErrorResponse { result_code, error_code: code, message, success: false, of_query };
-            (kind.filter(|_| form == ErrorForm::Regular).unwrap_or("ErrorResponse"), jackson::to_vec(&response))
+        Err(error) => {
+            if matches!(error.code, NO_CODE | NO_HANDLER | NOT_IMPLEMENTED) {
+                let version = client.info().map(|info| info.version.clone()).unwrap_or_default();
+                client.node.lacking_requests.note(&format!("{}: {}", received.kind, error.message), &version);
+            }
+            error_response(error, &received.kind, response_type)
         }
     }
 }
 
-async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> HandlerResult {
+/// Returns the type and the JSON of the response that reports an error.
+fn error_response(
+    error: RequestError,
+    request_type: &str,
+    regular_type: Option<&'static str>,
+) -> (&'static str, Vec<u8>) {
+    let mut response_type = "ErrorResponse";
+    let mut response = ErrorResponse {
+        result_code: SERVER_ERROR,
+        error_code: error.code,
+        message: error.message,
+        success: false,
+        query_fields: None,
+    };
+    match error.form {
+        ErrorForm::Port => {}
+        ErrorForm::Thrown => response.result_code = error.code,
+        ErrorForm::Regular => {
+            response_type = regular_type.unwrap_or(response_type);
+            if request_type == config::QUERY {
+                response.query_fields = Some(config::ReleaseState::default());
+            }
+        }
+    }
+    (response_type, jackson::to_vec(&response))
+}
+
+async fn dispatch(client: &Arc<Client>, received: &Received, is_known_type: bool) -> HandlerResult {
     if !client.node.serves_clients() {
         if received.kind == lock::OPERATION {
             client.wait_for_reconnect().await;
@@ -314,20 +185,20 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
     if kind == "ServerCheckRequest" {
         return Ok(success_with(&ServerCheckResponse { connection_id: &client.id, support_ability_negotiation: true }));
     }
-    if !is_known {
+    if !is_known_type {
         return Err(RequestError::port(NO_HANDLER, "RequestHandler Not Found"));
     }
     let Some(info) = client.info_after_set_up().await else {
         return Err(RequestError::port(UN_REGISTER, "Connection is unregistered."));
     };
     client.heard();
-    // Parsed, a list of many small values takes a multiple of its text. Only contents are large by nature.
+    // Once parsed, a list of many small values takes several times the memory of its text. Only a publication needs to be large.
     let bytes_max = client.node.settings.limits.parameter_bytes;
     if kind != config::PUBLISH && received.json.len() > bytes_max {
         return Err(RequestError::regular(INVALID_PARAM, format!("the request has more than {bytes_max} bytes")));
     }
     let request = ClientRequest { client, info: &info, headers: &received.headers, json: &received.json };
-    // Boxed, because the largest work takes 16 KiB, and signs of life need none of it.
+    // The futures are boxed, because the largest takes 16 KiB, which a health check should not have to allocate.
     let mut work: BoxFuture<'_, HandlerResult> = match kind {
         HEALTH_CHECK => return Ok(success()),
         "InstanceRequest" => Box::pin(naming::instance(request)),
@@ -347,7 +218,8 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
         ai::SERVER_ENDPOINT => Box::pin(ai::server_endpoint(request)),
         ai::RELEASE_CARD => Box::pin(ai::release_card(request)),
         ai::QUERY_CARD => Box::pin(ai::query_card(request)),
-        ai::AGENT_ENDPOINT | ai::AGENT_ENDPOINTS => Box::pin(ai::agent_endpoints(request, kind == ai::AGENT_ENDPOINTS)),
+        ai::AGENT_ENDPOINT => Box::pin(ai::agent_endpoint(request)),
+        ai::AGENT_ENDPOINTS => Box::pin(ai::agent_endpoint_batch(request)),
         ai::QUERY_PROMPT => Box::pin(ai::query_prompt(request)),
         lock::OPERATION => Box::pin(lock::operation(request)),
         _ => {
@@ -355,26 +227,32 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known: bool) -> 
             return Err(RequestError::regular(NOT_IMPLEMENTED, why));
         }
     };
-    // A large request has had its turn already, and must not leave the thread that it was given.
-    if large_requests::is_large(received.json.len()) { work.await } else { client.scheduler.start(work.as_mut()).await }
+    // A large request was scheduled already, and must stay on the thread that it was given.
+    if large_requests::is_large(received.json.len()) {
+        work.await
+    } else {
+        client.scheduler.schedule_first_step(work.as_mut()).await
+    }
 }
 
-/// Sends a client the postponed lists for which there is room now.
-pub(super) fn resume(client: &Client) {
-    client.outbox.postponed_lists_that_fit().iter().for_each(|id| naming::tell(client, id, false));
+/// Sends a client the postponed instance lists for which the node has memory now.
+pub(super) fn send_postponed_lists(client: &Client) {
+    for id in client.outbox.postponed_lists_that_fit() {
+        naming::push_list(client, &id, Delivery::First);
+    }
 }
 
-/// Tells a client once more what it did not acknowledge.
-pub(super) fn repeat(client: &Arc<Client>, subject: PushSubject) {
+/// Pushes the present state of a subject again, because the client has not acknowledged the last push.
+pub(super) fn repeat_push(client: &Arc<Client>, subject: PushSubject) {
     match &subject {
-        PushSubject::Service(id) => naming::tell(client, id, true),
-        PushSubject::Config(key) => config::tell(client, key, true),
-        // A client that answers nothing is dropped for its silence.
+        PushSubject::Service(id) => naming::push_list(client, id, Delivery::Repeated),
+        PushSubject::Config(key) => config::notify_change(client, key, Delivery::Repeated),
+        // These are not repeated. A client that responds to nothing is disconnected as idle.
         PushSubject::Connection(_) | PushSubject::Watch(_) | PushSubject::Lock(_) => {}
     }
 }
 
-/// Reads these bytes as every kind of request.
+/// The fuzz target: parses these bytes as every kind of request.
 #[cfg(any(feature = "fuzz", fuzzing))]
 pub(super) fn parse(json: &[u8]) {
     let _ = jackson::read_bytes::<naming::NamingRequest>(json);
@@ -383,43 +261,4 @@ pub(super) fn parse(json: &[u8]) {
     fuzzy_watch::parse(json);
     ai::parse(json);
     let _ = jackson::read_bytes::<lock::LockOperationRequest>(json);
-}
-
-/// A list of limited length.
-#[derive(Debug)]
-struct BoundedList<T>(Vec<T>);
-
-impl<T> Default for BoundedList<T> {
-    fn default() -> Self {
-        BoundedList(Vec::new())
-    }
-}
-
-impl<'de, T: Jackson<'de>> Jackson<'de> for BoundedList<T> {
-    fn read<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
-        struct Items<T>(PhantomData<T>);
-        impl<'de, T: Jackson<'de>> Visitor<'de> for Items<T> {
-            type Value = BoundedList<T>;
-
-            fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(formatter, "an array of at most {LIST_MAX} values")
-            }
-
-            fn visit_unit<E: Error>(self) -> Result<BoundedList<T>, E> {
-                Ok(BoundedList::default())
-            }
-
-            fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<BoundedList<T>, A::Error> {
-                let mut list = Vec::new();
-                while let Some(Lenient(item)) = items.next_element()? {
-                    if list.len() == LIST_MAX {
-                        return Err(A::Error::invalid_length(LIST_MAX + 1, &self));
-                    }
-                    list.push(item);
-                }
-                Ok(BoundedList(list))
-            }
-        }
-        json.deserialize_any(Items(PhantomData))
-    }
 }

@@ -1,4 +1,4 @@
-//! Instances and services (compat/spec/grpc.md §4).
+//! The handlers that register instances, and that query, list and subscribe to services (compat/spec/grpc.md §4).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use super::{
     BoundedList, ClientRequest, HandlerResult, INVALID_PARAM, RequestError, SERVER_ERROR, success, success_with,
 };
 use crate::client::Client;
-use crate::outbox::PushSubject;
+use crate::outbox::{Delivery, PushSubject};
 
 const REGISTER: &str = "registerInstance";
 const DEREGISTER: &str = "deregisterInstance";
@@ -30,8 +30,10 @@ const REGISTER_ALL: &str = "batchRegisterInstance";
 /// this push restores it. It must therefore come after they have handled the response.
 const FIRST_PUSH_DELAY: Duration = Duration::from_millis(500);
 
-/// The version of the Rust SDK begins so. Its blocking binding for Python keeps the interpreter's lock during a call, and a
-/// listener waits for that lock on the only thread that could end the call. So it must not hear of its own change at once.
+/// The beginning of the version of the Rust SDK.
+///
+/// Its blocking binding for Python holds the interpreter's lock during a call. A listener waits for that lock on the only thread
+/// that could complete the call. So a push about the client's own write would deadlock it, and is delayed.
 const RUST_SDK: &str = "Nacos-Rust-Client";
 
 /// The fields of all requests about services and instances.
@@ -44,9 +46,9 @@ pub(super) struct NamingRequest {
     instance: Option<Instance>,
     instances: Option<BoundedList<Instance>>,
     is_subscribe: bool,
-    /// Of a subscription.
+    /// The clusters of a subscription.
     clusters: String,
-    /// Of a query.
+    /// The clusters of a query.
     cluster: String,
     is_healthy_only: bool,
     page: i32,
@@ -61,9 +63,10 @@ bean!(NamingRequest = NamingRequest::default();
     "selector" => selector);
 
 impl NamingRequest {
-    /// The service, after the check of the permission for it.
-    async fn service(&self, request: &ClientRequest<'_>, action: Action) -> Result<ServiceId, RequestError> {
-        let (namespace, group) = (rules::namespace(&self.namespace), rules::group(&self.group_name));
+    /// Returns the service that the request names, after it has checked the sender's permission for that service.
+    async fn permitted_service(&self, request: &ClientRequest<'_>, action: Action) -> Result<ServiceId, RequestError> {
+        let namespace = rules::namespace(&self.namespace);
+        let group = rules::group(&self.group_name);
         let user = request.user().await?;
         if action == Action::Write && request.info.version.starts_with(RUST_SDK) {
             request.client.outbox.hold_lists();
@@ -88,7 +91,7 @@ struct ServiceListResponse<'a, T> {
     service_names: &'a [T],
 }
 
-fn answer_with_type(kind: &str) -> JsonBuffer {
+fn response_with_type(kind: &str) -> JsonBuffer {
     success_with(&InstanceResponse { r#type: kind })
 }
 
@@ -96,73 +99,78 @@ fn unsupported(kind: &str) -> RequestError {
     RequestError::thrown(INVALID_PARAM, format!("Unsupported request type {kind}"))
 }
 
-/// `InstanceRequest`. A client has one instance in a service: registering another one replaces it, and deregistering any
+/// Handles an `InstanceRequest`. A client has one instance in a service: registering another one replaces it, and deregistering any
 /// one removes it.
 pub(super) async fn instance(request: ClientRequest<'_>) -> HandlerResult {
     let fields: NamingRequest = request.fields()?;
-    let id = fields.service(&request, Action::Write).await?;
+    let id = fields.permitted_service(&request, Action::Write).await?;
     let session = &request.client.session;
     match fields.kind.as_str() {
         REGISTER => session.register(id, vec![fields.instance.unwrap_or_default()]).await?,
         DEREGISTER => session.deregister(id, fields.instance).await,
         other => return Err(unsupported(other)),
     }
-    Ok(answer_with_type(&fields.kind))
+    Ok(response_with_type(&fields.kind))
 }
 
-/// `BatchInstanceRequest`: replaces all instances of the client in a service.
+/// Handles a `BatchInstanceRequest`, which replaces all instances of the client in a service.
 pub(super) async fn batch(request: ClientRequest<'_>) -> HandlerResult {
     let fields: NamingRequest = request.fields()?;
-    let id = fields.service(&request, Action::Write).await?;
+    let id = fields.permitted_service(&request, Action::Write).await?;
     if fields.kind != REGISTER_ALL {
         return Err(unsupported(&fields.kind));
     }
-    // An empty list removes the instances of the client, which a forgotten one must not.
+    // An empty list removes the client's instances. A missing list must not do that.
     let instances =
         fields.instances.ok_or_else(|| RequestError::regular(INVALID_PARAM, "Param 'instances' is required."))?;
     request.client.session.register(id, instances.0).await?;
-    Ok(answer_with_type(&fields.kind))
+    Ok(response_with_type(&fields.kind))
 }
 
-/// `PersistentInstanceRequest`. No connection holds such an instance.
+/// Handles a `PersistentInstanceRequest`. Such an instance outlasts the connection.
 pub(super) async fn persistent(request: ClientRequest<'_>) -> HandlerResult {
     let fields: NamingRequest = request.fields()?;
-    let id = fields.service(&request, Action::Write).await?;
-    let (naming, given) = (&request.client.node.naming, fields.instance.unwrap_or_default());
+    let id = fields.permitted_service(&request, Action::Write).await?;
+    let naming = &request.client.node.naming;
+    let given = fields.instance.unwrap_or_default();
     match fields.kind.as_str() {
         REGISTER => request.client.node.sessions().register_persistent(&id, given).await?,
         DEREGISTER => naming.deregister(&id, &naming.check_address(Instance { ephemeral: false, ..given })?).await?,
         other => return Err(unsupported(other)),
     }
-    Ok(answer_with_type(&fields.kind))
+    Ok(response_with_type(&fields.kind))
 }
 
-/// `SubscribeServiceRequest`.
+/// Handles a `SubscribeServiceRequest`, which begins or ends a subscription. The response has the present instances.
 pub(super) async fn subscribe(request: ClientRequest<'_>) -> HandlerResult {
     let fields: NamingRequest = request.fields()?;
-    let (id, client) = (fields.service(&request, Action::Read).await?, request.client);
+    let id = fields.permitted_service(&request, Action::Read).await?;
+    let client = request.client;
     client.node.naming.check_clusters(&fields.clusters)?;
-    // Subscribed before the list is read, so that no change falls between the two.
-    if !fields.is_subscribe {
-        client.unsubscribe(request.info, &id);
-    } else if client.subscribe(request.info, &id, &fields.clusters) {
-        client.follow(&id, Some(push_soon(client, &id)));
+    // The subscription begins before the instances are read, so that no change falls between the two.
+    if fields.is_subscribe {
+        let is_subscribed = client.subscribe(request.info, &id, &fields.clusters);
+        if !is_subscribed {
+            return Err(RequestError::thrown(SERVER_ERROR, "this node has too many subscribers"));
+        }
+        client.set_first_push(&id, Some(spawn_first_push(client, &id)));
     } else {
-        return Err(RequestError::thrown(SERVER_ERROR, "this node has too many subscribers"));
+        client.unsubscribe(request.info, &id);
     }
     let mut json = success();
     json.raw(",\"message\":\"success\"");
     Ok(with_list(json, client, &id, &fields.clusters, false))
 }
 
-/// `ServiceQueryRequest`.
+/// Handles a `ServiceQueryRequest`.
 pub(super) async fn query(request: ClientRequest<'_>) -> HandlerResult {
     let fields: NamingRequest = request.fields()?;
-    let id = fields.service(&request, Action::Read).await?;
+    let id = fields.permitted_service(&request, Action::Read).await?;
     request.client.node.naming.check_clusters(&fields.cluster)?;
     Ok(with_list(success(), request.client, &id, &fields.cluster, fields.is_healthy_only))
 }
 
+/// Adds the instances of a service to a response.
 fn with_list(mut json: JsonBuffer, client: &Client, id: &ServiceId, clusters: &str, healthy_only: bool) -> JsonBuffer {
     json.raw(",\"serviceInfo\":");
     client.outbox.respond_with_list(id, || write_list(&mut json, client, id, clusters, healthy_only));
@@ -175,31 +183,34 @@ fn write_list(json: &mut JsonBuffer, client: &Client, id: &ServiceId, clusters: 
     client.node.naming.read().write_served(json, id, &query);
 }
 
-fn push_soon(client: &Arc<Client>, id: &ServiceId) -> AbortOnDropHandle<()> {
-    let (client, id) = (Arc::downgrade(client), id.clone());
+/// Starts the task that pushes the instances [`FIRST_PUSH_DELAY`] after a subscription.
+fn spawn_first_push(client: &Arc<Client>, id: &ServiceId) -> AbortOnDropHandle<()> {
+    let client = Arc::downgrade(client);
+    let id = id.clone();
     AbortOnDropHandle::new(tasks::spawn(async move {
         tokio::time::sleep(FIRST_PUSH_DELAY).await;
         if let Some(client) = client.upgrade() {
             client.node.pushes.sent();
-            tell(&client, &id, false);
-            client.follow(&id, None);
+            push_list(&client, &id, Delivery::First);
+            client.set_first_push(&id, None);
         }
     }))
 }
 
-/// Sends the present list of a service to a subscriber. `is_repeated` means that it did not acknowledge an earlier one.
-pub(super) fn tell(client: &Client, id: &ServiceId, is_repeated: bool) {
-    let Some(clusters) = client.subscription(id) else {
-        return client.outbox.forget(&PushSubject::Service(id.clone()));
+/// Pushes the present instances of a service to a subscriber.
+pub(super) fn push_list(client: &Client, id: &ServiceId, delivery: Delivery) {
+    let Some(clusters) = client.subscribed_clusters(id) else {
+        client.outbox.forget(&PushSubject::Service(id.clone()));
+        return;
     };
-    client.outbox.list(id, is_repeated, || {
+    client.outbox.push_list(id, delivery, || {
         let mut list = JsonBuffer::new();
         write_list(&mut list, client, id, &clusters, false);
         list.into_bytes()
     });
 }
 
-/// `ServiceListRequest`.
+/// Handles a `ServiceListRequest`.
 pub(super) async fn list(request: ClientRequest<'_>) -> HandlerResult {
     let fields: NamingRequest = request.fields()?;
     let user = request.user().await?;
