@@ -9,7 +9,7 @@ use tandem_config::error::ConfigError;
 use tandem_config::permitted::AccessError;
 use tandem_database::DatabaseError;
 use tandem_naming::error::NamingError;
-use tandem_naming_service::edits::DescribeError;
+use tandem_naming_service::edits::ReplaceMetadataError;
 use tandem_naming_service::rules::Rejection;
 use tandem_naming_service::services::ServiceError;
 
@@ -183,14 +183,14 @@ impl From<Rejection> for Failure {
     }
 }
 
-impl From<DescribeError> for Failure {
-    fn from(error: DescribeError) -> Self {
+impl From<ReplaceMetadataError> for Failure {
+    fn from(error: ReplaceMetadataError) -> Self {
         match error {
-            DescribeError::RegisteredKey(key) => Failure::invalid(
+            ReplaceMetadataError::RegisteredKey(key) => Failure::invalid(
                 format!("The client has registered the key {key:?}. You can change its value, but not remove it."),
                 format!("键 {key:?} 由客户端注册，可以修改它的值，但不能删除。"),
             ),
-            DescribeError::Rejected(rejection) => rejection.into(),
+            ReplaceMetadataError::Rejected(rejection) => rejection.into(),
         }
     }
 }

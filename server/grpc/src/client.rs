@@ -28,7 +28,7 @@ use tandem_grpc_wire::payload::Received;
 use tandem_java as java;
 use tandem_java::jackson::{self, bean};
 use tandem_naming::model::ServiceId;
-use tandem_naming_service::sessions::{Ending, Session};
+use tandem_naming_service::sessions::{Session, SessionEnd};
 use tandem_node::Node;
 use tandem_node::connections::Connection;
 use tokio::sync::Notify;
@@ -210,7 +210,7 @@ impl Client {
     /// Asks the client to connect to the node with this host and HTTP port, or to any node that it chooses.
     pub(crate) fn ask_to_reconnect(&self, to: Option<(&str, u16)>) {
         const KIND: &str = "ConnectResetRequest";
-        self.session.send_away();
+        self.session.note_reconnect_requested();
         *self.reconnect_requested_at.lock() = Some(Instant::now());
         self.waiters.wake_all_of(self);
         let request = ConnectResetRequest {
@@ -279,8 +279,8 @@ impl Client {
         self.end_all_subscriptions();
         // A client also moves to another node when this node has refused its request because it cannot serve clients.
         if self.node.shedding().is_some() {
-            self.session.send_away();
+            self.session.note_reconnect_requested();
         }
-        self.session.close(if is_node_stopping { Ending::NodeStops } else { Ending::Gone }).await;
+        self.session.close(if is_node_stopping { SessionEnd::NodeStops } else { SessionEnd::Gone }).await;
     }
 }

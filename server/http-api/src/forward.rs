@@ -27,9 +27,9 @@ use tandem_http_server::response::{JSON, Response};
 use tandem_java as java;
 use tandem_naming::model::{InstanceKey, ServiceId};
 use tandem_naming_service::audited;
-use tandem_naming_service::forward::{Effect, FORWARDED_BY_TANDEM, MISDIRECTED, MISDIRECTED_STATUS};
+use tandem_naming_service::forward::{FORWARDED_BY_TANDEM, MISDIRECTED, MISDIRECTED_STATUS, WriteEffect};
 use tandem_naming_service::permitted::resource_of;
-use tandem_naming_service::v1::{self, Single};
+use tandem_naming_service::v1::{self, ForwardedRequest};
 use tandem_node::Node;
 
 use crate::content_type::{self, Accept};
@@ -78,7 +78,7 @@ pub(crate) async fn relay(node: &Node, route: &Route, request: &Request, sent_na
         let message = "Server failed,caused: Cannot invoke \"String.hashCode()\" because \"serviceName\" is null;";
         return Filtered::Answered(error_page::spring(500, message, &request.raw_path, Accept(&accept())));
     };
-    if node.naming.owns(name) || route.write == Some(Kind::Update) && is_layered(node, &request.params) {
+    if node.naming.owns(name) || route.write == Some(Kind::Update) && uses_override(node, &request.params) {
         return Filtered::Here;
     }
     if request.header("user-agent").contains(PEER_AGENT) {
@@ -124,9 +124,9 @@ fn is_ephemeral(params: &Params) -> Option<bool> {
 }
 
 /// Whether changes to the instance that the parameters name are a layer over its registration.
-fn is_layered(node: &Node, params: &Params) -> bool {
+fn uses_override(node: &Node, params: &Params) -> bool {
     let named = service_id(params).ok().zip(address(node.into(), params).ok());
-    named.is_some_and(|(id, instance)| node.naming.is_layered(&id, &instance.key()))
+    named.is_some_and(|(id, instance)| node.naming.uses_override(&id, &instance.key()))
 }
 
 /// The instance that the parameters name, if it is ephemeral.
@@ -134,10 +134,10 @@ fn ephemeral_key(node: &Node, params: &Params) -> Option<InstanceKey> {
     address(node.into(), params).ok().filter(|instance| instance.ephemeral).map(|instance| instance.key())
 }
 
-fn effect(node: &Node, route: &Route, params: &Params) -> Effect {
+fn effect(node: &Node, route: &Route, params: &Params) -> WriteEffect {
     match route.write {
-        Some(Kind::Beat) => Effect::default(),
-        kind => Effect {
+        Some(Kind::Beat) => WriteEffect::default(),
+        kind => WriteEffect {
             service: service_id(params).ok(),
             is_persistent: is_ephemeral(params) == Some(false),
             removed: kind.filter(|kind| *kind == Kind::Deregister).and_then(|_| ephemeral_key(node, params)),
@@ -169,7 +169,7 @@ async fn send(
         }
     }
     let as_sent = |(name, value)| Some((name, if name == "serviceName" { sent_name? } else { value }));
-    let single = Single {
+    let single = ForwardedRequest {
         method: request.method.clone(),
         path: &request.raw_path,
         headers: request.headers.to_map(),

@@ -142,7 +142,7 @@ impl Route {
         if self.api != Api::V1 {
             return self;
         }
-        if !speaks_later_v1 || self.forwarded && !node.naming.has_later_rules() {
+        if !speaks_later_v1 || self.forwarded && !node.naming.follows_2x_rules() {
             return Route { api: Api::Nacos14, ..self };
         }
         Route { forwarded: false, write: None, ..self }

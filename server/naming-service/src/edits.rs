@@ -13,12 +13,12 @@ use tandem_naming::write::metadata_batch::{self, Action, Targets};
 use tokio::time::Instant;
 
 use crate::audited::{self, INSTANCE_UPDATE};
-use crate::forward::Effect;
-use crate::overrides::Patch;
+use crate::forward::WriteEffect;
+use crate::overrides::OverridePatch;
 use crate::permitted::resource_of;
-use crate::route::accepted;
+use crate::route::success_body;
 use crate::rules::Rejection;
-use crate::{NamingService, Parts};
+use crate::{NamingDependencies, NamingService};
 
 /// How long a change waits for the registration that it is meant for.
 const REPLICATION_MAX: Duration = Duration::from_millis(300);
@@ -26,7 +26,7 @@ const REPLICATION_MAX: Duration = Duration::from_millis(300);
 /// The fields of an instance that a request names. The layer has no application and no health.
 #[derive(Debug, Clone, Default)]
 #[allow(missing_docs, reason = "the fields of `Instance`")]
-pub struct Edit {
+pub struct InstanceEdit {
     pub metadata: Option<Option<Metadata>>,
     pub app: Option<SmolStr>,
     pub weight: Option<f64>,
@@ -36,7 +36,7 @@ pub struct Edit {
 
 /// Why the metadata of an instance was not replaced.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DescribeError {
+pub enum ReplaceMetadataError {
     /// The new metadata lacks this key.
     #[error("the client has registered the key {0:?}: an operator can change it, but not remove it")]
     RegisteredKey(String),
@@ -45,7 +45,7 @@ pub enum DescribeError {
     Rejected(#[from] Rejection),
 }
 
-impl Edit {
+impl InstanceEdit {
     fn apply(&self, instance: &mut Instance) {
         if let Some(metadata) = &self.metadata {
             instance.metadata.clone_from(metadata);
@@ -57,9 +57,9 @@ impl Edit {
     }
 }
 
-impl From<Edit> for Patch {
-    fn from(Edit { weight, enabled, metadata, .. }: Edit) -> Self {
-        Patch { weight, enabled, metadata: metadata.flatten() }
+impl From<InstanceEdit> for OverridePatch {
+    fn from(InstanceEdit { weight, enabled, metadata, .. }: InstanceEdit) -> Self {
+        OverridePatch { weight, enabled, metadata: metadata.flatten() }
     }
 }
 
@@ -76,7 +76,7 @@ impl NamingService {
 
     /// Whether the service exists, with an instance at `key` if that is given. Waits a moment for a registration that the
     /// owner has acknowledged and that is still on its way here.
-    pub async fn comes_to_know(&self, id: &ServiceId, key: Option<&InstanceKey>) -> bool {
+    pub async fn wait_until_known(&self, id: &ServiceId, key: Option<&InstanceKey>) -> bool {
         let knows = || key.map_or_else(|| self.read().get(id).is_some(), |key| self.is_registered(id, key));
         let end = Instant::now() + REPLICATION_MAX;
         while !knows() && !self.is_standalone && Instant::now() < end {
@@ -89,37 +89,37 @@ impl NamingService {
     /// that differ from the registration, so that its client can still change the others.
     ///
     /// # Errors
-    /// See [`DescribeError`].
+    /// See [`ReplaceMetadataError`].
     pub async fn describe(
         &self,
         id: &ServiceId,
         key: &InstanceKey,
         mut metadata: Metadata,
-    ) -> Result<(), DescribeError> {
+    ) -> Result<(), ReplaceMetadataError> {
         self.check_metadata(Some(&metadata))?;
         let registered = self.parts.registry.get(id).and_then(|it| it.read().record(key)?.metadata.clone());
-        if let Some(registered) = registered.filter(|_| self.is_layered(id, key)) {
+        if let Some(registered) = registered.filter(|_| self.uses_override(id, key)) {
             if let Some(name) = registered.keys().find(|name| !metadata.contains_key(*name)) {
-                return Err(DescribeError::RegisteredKey(name.clone()));
+                return Err(ReplaceMetadataError::RegisteredKey(name.clone()));
             }
             let changed = metadata.iter().filter(|(name, value)| registered.get(*name) != Some(value));
             metadata = changed.map(|(name, value)| (name.clone(), value.clone())).collect();
         }
-        Ok(self.edit(id, key, Edit { metadata: Some(Some(metadata)), ..Edit::default() }).await?)
+        Ok(self.edit(id, key, InstanceEdit { metadata: Some(Some(metadata)), ..InstanceEdit::default() }).await?)
     }
 
     /// Changes only the fields that an edit names, at whichever member must do it.
     ///
     /// # Errors
     /// As [`Self::edit_here`], and when the owner does not respond.
-    pub async fn edit(&self, id: &ServiceId, key: &InstanceKey, edit: Edit) -> Result<(), Rejection> {
-        self.started().await?;
-        if self.is_layered(id, key) && self.is_registered(id, key) {
+    pub async fn edit(&self, id: &ServiceId, key: &InstanceKey, edit: InstanceEdit) -> Result<(), Rejection> {
+        self.require_started().await?;
+        if self.uses_override(id, key) && self.is_registered(id, key) {
             return self.patch_registered(id, key, edit.into()).await;
         }
-        let effect = || Effect { service: Some(id.clone()), ..Effect::default() };
+        let effect = || WriteEffect { service: Some(id.clone()), ..WriteEffect::default() };
         let send = |owner| self.send_patch(owner, id, key, &edit);
-        if accepted(self.search_owner(|| self.other_owner(&id.name), effect, send).await)?.is_some() {
+        if success_body(self.search_owner(|| self.other_owner(&id.name), effect, send).await)?.is_some() {
             audit::done(INSTANCE_UPDATE, audited::instance(id, key));
             return Ok(());
         }
@@ -130,8 +130,8 @@ impl NamingService {
     ///
     /// # Errors
     /// When it is not registered, the result is invalid, or the Raft group does not commit it.
-    pub async fn edit_here(&self, id: &ServiceId, key: &InstanceKey, edit: Edit) -> Result<(), Rejection> {
-        if self.is_layered(id, key) && self.is_registered(id, key) {
+    pub async fn edit_here(&self, id: &ServiceId, key: &InstanceKey, edit: InstanceEdit) -> Result<(), Rejection> {
+        if self.uses_override(id, key) && self.is_registered(id, key) {
             return self.patch(id, key, edit.into()).await;
         }
         let patch = |registry: &Registry, consistency: &Consistency| {
@@ -141,7 +141,7 @@ impl NamingService {
                 self.admit_growth(instance.memory_bytes().saturating_sub(former_bytes))
             })
         };
-        let Parts { registry, consistency, .. } = &self.parts;
+        let NamingDependencies { registry, consistency, .. } = &self.parts;
         let write = consistency.write(registry, id, Subject::Instances, patch);
         audit::change(INSTANCE_UPDATE, audited::instance(id, key), write).await?;
         if let Some(healthy) = edit.healthy {
@@ -157,16 +157,16 @@ impl NamingService {
     pub async fn edit_or_register_here(
         &self,
         id: &ServiceId,
-        edit: Edit,
+        edit: InstanceEdit,
         instance: Instance,
         must_exist: bool,
     ) -> Result<(), Rejection> {
         let key = instance.key();
-        if self.is_layered(id, &key) {
+        if self.uses_override(id, &key) {
             return self.patch(id, &key, edit.into()).await;
         }
         if self.is_ephemeral(id, &key) == Some(instance.ephemeral) {
-            return self.edit_here(id, &key, Edit { healthy: None, ..edit }).await;
+            return self.edit_here(id, &key, InstanceEdit { healthy: None, ..edit }).await;
         }
         let write = async {
             if must_exist { self.update_here(id, instance).await } else { self.register_here(id, instance).await }
@@ -187,27 +187,27 @@ impl NamingService {
         given: &Metadata,
         action: Action,
     ) -> Result<Vec<String>, Rejection> {
-        let is_layered = |(key, _): &(InstanceKey, bool)| self.is_layered(id, key);
+        let uses_override = |(key, _): &(InstanceKey, bool)| self.uses_override(id, key);
         let meant = match &targets {
             Some(Targets::Instances(meant)) => meant.clone(),
             Some(Targets::Kind { ephemeral }) => {
                 self.registered(id, &[]).into_iter().filter(|(_, kind)| kind == ephemeral).collect()
             }
-            None => self.registered(id, &[]).into_iter().filter(is_layered).collect(),
+            None => self.registered(id, &[]).into_iter().filter(uses_override).collect(),
         };
         if action == Action::Update {
             self.admit_added_metadata(given, meant.len())?;
         }
-        let (mut layered, others): (Vec<_>, Vec<_>) = meant.into_iter().partition(is_layered);
+        let (mut layered, others): (Vec<_>, Vec<_>) = meant.into_iter().partition(uses_override);
         let targets = targets.filter(|_| layered.is_empty()).unwrap_or(Targets::Instances(others));
         if !layered.is_empty() && !named.is_empty() {
-            layered = self.registered(id, named).into_iter().filter(is_layered).collect();
+            layered = self.registered(id, named).into_iter().filter(uses_override).collect();
         }
         let mut updated = self.edit_metadata(id, &layered, given, action).await?;
         let batch = |registry: &Registry, consistency: &Consistency| {
             metadata_batch::apply(registry, consistency, id, &targets, given, action, self.growth_max)
         };
-        let Parts { registry, consistency, .. } = &self.parts;
+        let NamingDependencies { registry, consistency, .. } = &self.parts;
         let written = consistency.write(registry, id, Subject::Instances, batch).await?;
         if !written.is_empty() {
             audit::done(INSTANCE_UPDATE, format_args!("{} {}", resource_of(id), written.join(" ")));

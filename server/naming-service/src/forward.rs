@@ -42,7 +42,7 @@ static NOT_FORWARDED: Seldom = Seldom::every(Duration::from_secs(1));
 
 /// The changes of a forwarded write. The default stands for a heartbeat.
 #[derive(Debug, Default)]
-pub struct Effect {
+pub struct WriteEffect {
     /// The service, if the request names a valid one.
     pub service: Option<ServiceId>,
     /// Whether the write is for a persistent instance.
@@ -53,14 +53,14 @@ pub struct Effect {
 
 /// When a write first missed its owner.
 #[derive(Debug, Default)]
-pub struct Search(Option<Instant>);
+pub struct OwnerSearch(Option<Instant>);
 
 /// The outcome of a forwarded write.
 #[derive(Debug)]
 pub enum Forwarded {
     /// The caller must run the write at this node as well.
     AlsoHere,
-    /// The caller must look for the owner again, with the same [`Search`].
+    /// The caller must look for the owner again, with the same [`OwnerSearch`].
     Again,
     /// Status and body of the owner's response. The status is 500 if the owner did not respond.
     Answered(u16, Bytes),
@@ -71,8 +71,8 @@ impl NamingService {
     pub async fn forward(
         &self,
         owner: &str,
-        effect: Effect,
-        search: &mut Search,
+        effect: WriteEffect,
+        search: &mut OwnerSearch,
         sending: impl Future<Output = Result<(u16, Bytes), PeerError>>,
     ) -> Forwarded {
         let began = now_ms();
@@ -84,9 +84,9 @@ impl NamingService {
         if effect.is_persistent && self.group.get().is_some() && may_be_lost() {
             return Forwarded::AlsoHere;
         }
-        if self.has_missed(owner, &response) && search.0.get_or_insert_with(Instant::now).elapsed() < SEARCH_MAX {
+        if self.has_missed_owner(owner, &response) && search.0.get_or_insert_with(Instant::now).elapsed() < SEARCH_MAX {
             // Boxed, so that other writes need no room for it.
-            Box::pin(self.until_ring_moves(owner, response == Err(PeerError::Refused))).await;
+            Box::pin(self.wait_for_ring_change(owner, response == Err(PeerError::Refused))).await;
             return Forwarded::Again;
         }
         let (status, body) = response.unwrap_or_else(|error| {
@@ -108,19 +108,19 @@ impl NamingService {
     }
 
     /// Whether a write has missed its owner among Tandem nodes. Beside official members the rings differ for many seconds.
-    fn has_missed(&self, owner: &str, response: &Result<(u16, Bytes), PeerError>) -> bool {
+    fn has_missed_owner(&self, owner: &str, response: &Result<(u16, Bytes), PeerError>) -> bool {
         let members = &self.parts.members;
-        let has_missed = match response {
+        let has_missed_owner = match response {
             Ok((MISDIRECTED_STATUS, _)) => true,
             // The refusal of a member that does not own an address.
             Ok((400, body)) if String::from_utf8_lossy(body).contains(MISDIRECTED) => true,
             Err(PeerError::Refused | PeerError::NoMember | PeerError::Transport(_)) => true,
             Ok(_) | Err(PeerError::Timeout | PeerError::ConnectTimeout | PeerError::Status(..)) => false,
         };
-        has_missed && members.all_may_be_tandem() && (members.may_be_tandem(owner) || !members.is_member(owner))
+        has_missed_owner && members.all_may_be_tandem() && (members.may_be_tandem(owner) || !members.is_member(owner))
     }
 
-    async fn until_ring_moves(&self, owner: &str, has_refused: bool) {
+    async fn wait_for_ring_change(&self, owner: &str, has_refused: bool) {
         let mut changes = self.parts.members.subscribe();
         if has_refused {
             self.parts.members.judge(owner, Outcome::Refused);

@@ -18,12 +18,12 @@
 //! - [`forward`]: what this node does after a write went to another member
 //! - [`v1`]: how a write travels to another member
 
-mod addresses;
 pub mod audited;
 mod cleaner;
 pub mod edits;
 pub mod forward;
-mod here;
+mod http_client_identity;
+mod local_writes;
 mod memory_limit;
 mod offline;
 pub mod overrides;
@@ -57,7 +57,7 @@ const LOADING_MAX: Duration = Duration::from_millis(1500);
 
 /// The parts of a node that the service works with.
 #[derive(Debug)]
-pub struct Parts {
+pub struct NamingDependencies {
     /// Services and instances.
     pub registry: Arc<Registry>,
     /// Passes writes to persistent data to the Raft group.
@@ -73,7 +73,7 @@ pub struct Parts {
 /// Takes writes to instances.
 #[derive(Debug)]
 pub struct NamingService {
-    parts: Parts,
+    parts: NamingDependencies,
     is_standalone: bool,
     context_path: String,
     settings: NamingSettings,
@@ -88,7 +88,7 @@ pub struct NamingService {
 
 impl NamingService {
     /// Creates the service of a node with these settings.
-    pub fn new(settings: &Settings, parts: Parts) -> Self {
+    pub fn new(settings: &Settings, parts: NamingDependencies) -> Self {
         let (is_standalone, context_path) = (settings.standalone, settings.context_path.clone());
         let compat = settings.compat.clone();
         let instance_bytes_max = settings.limits.instance_bytes;

@@ -27,7 +27,7 @@ impl NamingService {
     /// Admits registrations that replace the record at their address. All of them must have that address.
     pub(crate) fn admit_record(&self, id: &ServiceId, given: &[Instance]) -> Result<(), NamingError> {
         let bytes = memory::bytes_of(given);
-        if self.has_room(bytes, self.instance_bytes_max) {
+        if self.fits(bytes, self.instance_bytes_max) {
             return Ok(());
         }
         let replaced = given.first().map_or(0, |first| self.listed_bytes(id, first));
@@ -42,12 +42,12 @@ impl NamingService {
         former_bytes: usize,
     ) -> Result<(), NamingError> {
         let growth = memory::bytes_of(given).saturating_sub(former_bytes);
-        if self.has_room(growth, self.instance_bytes_max) {
+        if self.fits(growth, self.instance_bytes_max) {
             return Ok(());
         }
         let is_listed = |instance: &Instance| self.listed_bytes(id, instance) >= instance.memory_bytes();
         let with_headroom = self.instance_bytes_max.saturating_add(self.instance_bytes_max / 2);
-        if self.has_room(growth, with_headroom) && given.iter().all(is_listed) {
+        if self.fits(growth, with_headroom) && given.iter().all(is_listed) {
             return Ok(());
         }
         Err(self.refusal())
@@ -75,10 +75,10 @@ impl NamingService {
 
     /// Admits a write that makes the instances grow by these bytes.
     pub(crate) fn admit_growth(&self, bytes: usize) -> Result<(), NamingError> {
-        if self.has_room(bytes, self.instance_bytes_max) { Ok(()) } else { Err(self.refusal()) }
+        if self.fits(bytes, self.instance_bytes_max) { Ok(()) } else { Err(self.refusal()) }
     }
 
-    fn has_room(&self, growth: usize, limit: usize) -> bool {
+    fn fits(&self, growth: usize, limit: usize) -> bool {
         growth == 0 || self.parts.registry.instance_bytes().saturating_add(growth) <= limit
     }
 

@@ -6,20 +6,20 @@
 use tandem_naming::model::{Field, InstanceKey, Override, OverrideRecord, ServiceId};
 
 use crate::NamingService;
-use crate::edits::Edit;
+use crate::edits::InstanceEdit;
 use crate::rules::Rejection;
 
 impl NamingService {
     /// Takes an instance offline until an operator puts it online, whichever API has registered it. While a member follows the
-    /// rules of Nacos 1.4, only the present registration changes: see [`Self::has_later_rules`].
+    /// rules of Nacos 1.4, only the present registration changes: see [`Self::follows_2x_rules`].
     ///
     /// # Errors
     /// As [`Self::edit`].
     pub async fn take_offline(&self, id: &ServiceId, key: &InstanceKey) -> Result<(), Rejection> {
-        if !self.has_later_rules() {
-            return self.edit(id, key, Edit { enabled: Some(false), ..Edit::default() }).await;
+        if !self.follows_2x_rules() {
+            return self.edit(id, key, InstanceEdit { enabled: Some(false), ..InstanceEdit::default() }).await;
         }
-        self.started().await?;
+        self.require_started().await?;
         self.change(id, std::slice::from_ref(key), &OverrideRecord::keep_offline).await
     }
 
@@ -29,7 +29,7 @@ impl NamingService {
     /// As [`Self::edit`].
     pub async fn put_online(&self, id: &ServiceId, key: &InstanceKey) -> Result<(), Rejection> {
         if self.is_registered(id, key) {
-            self.edit(id, key, Edit { enabled: Some(true), ..Edit::default() }).await?;
+            self.edit(id, key, InstanceEdit { enabled: Some(true), ..InstanceEdit::default() }).await?;
         } else {
             let left: &[Field] = if self.can_leave_to_client() { &[Field::Enabled] } else { &[] };
             let change = |changes: &mut OverrideRecord| {

@@ -23,13 +23,13 @@ const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The parts of an [`OverrideRecord`] that a request replaces.
 #[derive(Debug, Clone, Default)]
 #[allow(missing_docs, reason = "the fields of `OverrideRecord`")]
-pub struct Patch {
+pub struct OverridePatch {
     pub weight: Option<f64>,
     pub enabled: Option<bool>,
     pub metadata: Option<Metadata>,
 }
 
-impl Patch {
+impl OverridePatch {
     fn apply(&self, changes: &mut OverrideRecord) {
         self.metadata.iter().for_each(|metadata| changes.set_metadata(metadata));
         self.weight.into_iter().for_each(|weight| changes.set_weight(weight));
@@ -40,21 +40,21 @@ impl Patch {
 impl NamingService {
     /// Whether a change by HTTP v1 belongs into the layer: the instance came by a later API, or has such changes. So does
     /// a change at a free address of a service with later clients, such as that of a stop hook that comes too late.
-    pub fn is_layered(&self, id: &ServiceId, key: &InstanceKey) -> bool {
+    pub fn uses_override(&self, id: &ServiceId, key: &InstanceKey) -> bool {
         let registry = &self.parts.registry;
         let is_later = |state: &ServiceState| match state.record(key) {
             Some(record) => record.origin.is_some(),
             None => state.had_later_client || state.all().any(|record| record.origin.is_some()),
         };
         let is_later = registry.get(id).is_some_and(|service| is_later(&service.read()));
-        (is_later || registry.overrides(id).is_some_and(|all| all.contains_key(key))) && self.has_later_rules()
+        (is_later || registry.overrides(id).is_some_and(|all| all.contains_key(key))) && self.follows_2x_rules()
     }
 
     /// Changes the named parts of the layer at an address, whether or not an instance is registered there.
     ///
     /// # Errors
     /// When the weight is invalid, a member could not hold the change, or the Raft group does not commit it.
-    pub async fn patch(&self, id: &ServiceId, key: &InstanceKey, patch: Patch) -> Result<(), Rejection> {
+    pub async fn patch(&self, id: &ServiceId, key: &InstanceKey, patch: OverridePatch) -> Result<(), Rejection> {
         self.check_weight(patch.weight)?;
         self.admit_override(id, key, patch.metadata.as_ref())?;
         self.change(id, std::slice::from_ref(key), &|changes| patch.apply(changes)).await
@@ -66,7 +66,7 @@ impl NamingService {
         &self,
         id: &ServiceId,
         key: &InstanceKey,
-        patch: Patch,
+        patch: OverridePatch,
     ) -> Result<(), Rejection> {
         self.check_weight(patch.weight)?;
         self.admit_override(id, key, patch.metadata.as_ref())?;
@@ -212,7 +212,7 @@ impl NamingService {
 
     pub(crate) fn writer(&self) -> Result<&dyn Overriding, Rejection> {
         self.rules()
-            .require_v2("it cannot store a change separately from the registration; change the instance through /v1")?;
+            .require_2x("it cannot store a change separately from the registration; change the instance through /v1")?;
         Ok(&**self.overriding.get().ok_or(NamingError::NeedsConsensus("a change to an instance"))?)
     }
 

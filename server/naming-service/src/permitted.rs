@@ -57,7 +57,7 @@ impl NamingService {
     }
 
     /// Whether [`NamingService::listed`] need not look at every service.
-    pub fn has_at_hand(&self, user: Option<&User>, selection: &Selection) -> bool {
+    pub fn can_list_from_cache(&self, user: Option<&User>, selection: &Selection) -> bool {
         user.is_none_or(|user| user.may_all(ResourceKind::Service, &selection.namespace, Action::Read))
             && self.parts.registry.keeps(selection)
     }

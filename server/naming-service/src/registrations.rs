@@ -16,12 +16,12 @@ use tandem_naming::write::consistency::Consistency;
 use tandem_naming::write::{instances, registrations};
 
 use crate::audited::{self, INSTANCE_REGISTER, INSTANCE_UPDATE};
-use crate::forward::Effect;
-use crate::route::accepted;
+use crate::forward::WriteEffect;
+use crate::route::success_body;
 use crate::rules::{Rejection, RequestRules};
 use crate::v1::QUERY_BYTES_MAX;
 use crate::validator::checked;
-use crate::{NamingService, Parts};
+use crate::{NamingDependencies, NamingService};
 
 impl NamingService {
     /// Replaces what one client has at one address by instances that have passed [`Self::check_registration`].
@@ -30,18 +30,18 @@ impl NamingService {
     /// As [`Self::register`].
     pub async fn register_all(&self, id: &ServiceId, given: &[Instance]) -> Result<(), NamingError> {
         let Some(last) = given.last() else { return Ok(()) };
-        let Parts { registry, consistency, .. } = &self.parts;
-        self.started().await?;
+        let NamingDependencies { registry, consistency, .. } = &self.parts;
+        self.require_started().await?;
         // The session of a connection has admitted its instances.
         if last.connection().is_none() {
             self.admit_record(id, given)?;
         }
         let rules = self.rules();
         match self.route(&rules, id, last, last.ephemeral) {
-            owner if !self.takes_typed(&rules, owner.as_deref()) => {
+            owner if !self.accepts_typed_writes(&rules, owner.as_deref()) => {
                 self.register(id, checked(id, last.clone(), last.ephemeral)?).await
             }
-            Some(_) => self.act(&rules, id, Action::Register(given.to_vec())).await,
+            Some(_) => self.apply_at_owner(&rules, id, Action::Register(given.to_vec())).await,
             None if last.ephemeral => self.register_ephemeral_here(&rules, id, given),
             None => {
                 let write = |to: &Registry, by: &Consistency| registrations::register(to, by, id, given);
@@ -62,7 +62,7 @@ impl NamingService {
         id: &ServiceId,
         given: &[Instance],
     ) -> Result<(), NamingError> {
-        let Parts { registry, consistency, .. } = &self.parts;
+        let NamingDependencies { registry, consistency, .. } = &self.parts;
         registrations::register(registry, consistency, id, given)?;
         let of_http = given.first().filter(|it| it.connection().is_none());
         let mut former = of_http.into_iter().flat_map(|it| self.in_other_clusters(rules, id, &it.key(), true));
@@ -105,13 +105,14 @@ impl NamingService {
     /// # Errors
     /// As [`Self::register`].
     pub(crate) async fn withdraw(&self, id: &ServiceId, given: &Instance, is_asking: bool) -> Result<(), NamingError> {
-        self.started().await?;
+        self.require_started().await?;
         let (rules, owner) = (self.rules(), self.other_owner(&id.name));
-        let Some(connection) = given.connection().filter(|_| self.takes_typed(&rules, owner.as_deref())) else {
+        let Some(connection) = given.connection().filter(|_| self.accepts_typed_writes(&rules, owner.as_deref()))
+        else {
             return self.deregister(id, given).await;
         };
         let action = Action::Deregister { key: given.key(), connection: connection.clone(), is_asking };
-        self.act(&rules, id, action).await
+        self.apply_at_owner(&rules, id, action).await
     }
 
     /// Sets the health of an instance whose cluster has no health check.
@@ -119,12 +120,12 @@ impl NamingService {
     /// # Errors
     /// As [`Self::register`], when the cluster has a check, and when the owner follows the rules of Nacos 1.4.
     pub async fn set_health(&self, id: &ServiceId, key: InstanceKey, healthy: bool) -> Result<(), Rejection> {
-        self.started().await?;
+        self.require_started().await?;
         let (rules, owner) = (self.rules(), self.other_owner(&id.name));
         if owner.as_ref().is_some_and(|owner| !self.parts.members.streams_with(owner)) {
-            rules.require_v2("set the health through /v1/ns/health/instance")?;
+            rules.require_2x("set the health through /v1/ns/health/instance")?;
         }
-        self.act(&rules, id, Action::Health { key: key.clone(), healthy }).await?;
+        self.apply_at_owner(&rules, id, Action::Health { key: key.clone(), healthy }).await?;
         Ok(audit::change(INSTANCE_UPDATE, audited::instance(id, &key), self.keep_health(id, &key, healthy)).await?)
     }
 
@@ -138,7 +139,7 @@ impl NamingService {
                 && given.iter().all(|one| record.registrations().any(|known| known.has_data_of(one)))
         };
         let is_complete = service.read().ephemeral.get(&first.key()).is_none_or(is_complete);
-        is_complete || !self.has_later_rules()
+        is_complete || !self.follows_2x_rules()
     }
 
     /// Applies a write that another member has forwarded.
@@ -146,29 +147,29 @@ impl NamingService {
     /// # Errors
     /// When the write is invalid.
     pub fn apply(&self, typed: Typed) -> Result<(), NamingError> {
-        self.act_here(&self.rules(), &ServiceId::new(typed.namespace, typed.name), typed.action)
+        self.apply_here(&self.rules(), &ServiceId::new(typed.namespace, typed.name), typed.action)
     }
 
-    fn takes_typed(&self, rules: &RequestRules, owner: Option<&str>) -> bool {
-        rules.is_v2() && owner.is_none_or(|owner| self.parts.members.is_known_to_have_later_rules(owner))
+    fn accepts_typed_writes(&self, rules: &RequestRules, owner: Option<&str>) -> bool {
+        rules.is_2x() && owner.is_none_or(|owner| self.parts.members.is_known_to_have_later_rules(owner))
     }
 
-    async fn act(&self, rules: &RequestRules, id: &ServiceId, action: Action) -> Result<(), NamingError> {
+    async fn apply_at_owner(&self, rules: &RequestRules, id: &ServiceId, action: Action) -> Result<(), NamingError> {
         let effect = || {
             let removed = if let Action::Deregister { key, .. } = &action { Some(key.clone()) } else { None };
-            Effect { service: Some(id.clone()), is_persistent: false, removed }
+            WriteEffect { service: Some(id.clone()), is_persistent: false, removed }
         };
         let route = || match &action {
             Action::Register(given) => self.route(rules, id, given.last()?, true),
             Action::Deregister { .. } | Action::Health { .. } => self.other_owner(&id.name),
         };
-        match accepted(self.search_owner(route, effect, |owner| self.send_typed(owner, id, &action)).await)? {
+        match success_body(self.search_owner(route, effect, |owner| self.send_typed(owner, id, &action)).await)? {
             Some(_) => Ok(()),
-            None => self.act_here(rules, id, action),
+            None => self.apply_here(rules, id, action),
         }
     }
 
-    fn act_here(&self, rules: &RequestRules, id: &ServiceId, action: Action) -> Result<(), NamingError> {
+    fn apply_here(&self, rules: &RequestRules, id: &ServiceId, action: Action) -> Result<(), NamingError> {
         let registry = &self.parts.registry;
         match action {
             Action::Register(given) => self.register_ephemeral_here(rules, id, &given),

@@ -13,7 +13,7 @@ use tandem_naming::error::NamingError;
 use tandem_naming::model::{Instance, ServiceId};
 
 use crate::NamingService;
-use crate::forward::{Effect, Forwarded, MISDIRECTED_STATUS, Search};
+use crate::forward::{Forwarded, MISDIRECTED_STATUS, OwnerSearch, WriteEffect};
 use crate::rules::RequestRules;
 
 impl NamingService {
@@ -26,7 +26,7 @@ impl NamingService {
         is_ephemeral: bool,
     ) -> Option<SmolStr> {
         match is_ephemeral {
-            false if rules.is_v2() => None,
+            false if rules.is_2x() => None,
             true if self.parts.members.owns_by_address() => self.other_owner_of_address(&instance.ip, instance.port),
             _ => self.other_owner(&id.name),
         }
@@ -58,10 +58,10 @@ impl NamingService {
     pub async fn search_owner<F: Future<Output = Result<(u16, Bytes), PeerError>>>(
         &self,
         route: impl Fn() -> Option<SmolStr>,
-        effect: impl Fn() -> Effect,
+        effect: impl Fn() -> WriteEffect,
         send: impl Fn(SmolStr) -> F,
     ) -> Option<(u16, Bytes)> {
-        let mut search = Search::default();
+        let mut search = OwnerSearch::default();
         loop {
             let owner = route()?;
             // Boxed, because this future is large and many clients wait for one.
@@ -75,7 +75,7 @@ impl NamingService {
 }
 
 /// The body of an owner's success.
-pub(crate) fn accepted(response: Option<(u16, Bytes)>) -> Result<Option<Bytes>, NamingError> {
+pub(crate) fn success_body(response: Option<(u16, Bytes)>) -> Result<Option<Bytes>, NamingError> {
     match response {
         None => Ok(None),
         Some((200, body)) => Ok(Some(body)),

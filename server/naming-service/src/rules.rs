@@ -66,19 +66,19 @@ pub(crate) struct RequestRules {
 
 impl RequestRules {
     /// Whether the rules of Nacos 2.x hold.
-    pub(crate) fn is_v2(&self) -> bool {
+    pub(crate) fn is_2x(&self) -> bool {
         self.member_of_v1.is_none()
     }
 
     /// Rejects `what` unless they do.
-    pub(crate) fn require_v2(&self, what: impl std::fmt::Display) -> Result<(), Rejection> {
+    pub(crate) fn require_2x(&self, what: impl std::fmt::Display) -> Result<(), Rejection> {
         let Some(member) = &self.member_of_v1 else { return Ok(()) };
         Err(Rejection::MixedCluster(format!("the member {member} follows the rules of Nacos 1.4: {what}")))
     }
 
     /// Whether an HTTP client is known by its address alone, whatever cluster it names.
     pub(crate) fn knows_clients_by_address(&self) -> bool {
-        self.responds_by_address && self.is_v2()
+        self.responds_by_address && self.is_2x()
     }
 }
 
@@ -90,7 +90,7 @@ impl NamingService {
     }
 
     /// Whether all members can hold instances by the rules of Nacos 2.x.
-    pub fn has_later_rules(&self) -> bool {
-        self.rules().is_v2()
+    pub fn follows_2x_rules(&self) -> bool {
+        self.rules().is_2x()
     }
 }

@@ -1,6 +1,6 @@
 //! Writes to services and their clusters. The Raft group commits them, and their conditions hold for its state.
 //!
-//! | | [`Rules::V1`] | [`Rules::Later`] |
+//! | | [`ServiceRules::V1`] | [`ServiceRules::Later`] |
 //! |---|---|---|
 //! | name of a new service | that of Nacos 1.4 | [that of Nacos 2.x](crate::rules) |
 //! | an update | keeps the kind open | fixes the kind that the service has |
@@ -19,11 +19,11 @@ use tandem_naming::write::services::{self, Settings};
 
 use crate::audited::{SERVICE_CREATE, SERVICE_DELETE, SERVICE_UPDATE};
 use crate::permitted::resource_of;
-use crate::{NamingService, Parts};
+use crate::{NamingDependencies, NamingService};
 
 /// The Nacos generation that sets the rules for a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Rules {
+pub enum ServiceRules {
     /// Nacos 1.4.
     V1,
     /// Nacos 2.x and 3.x.
@@ -89,10 +89,10 @@ pub fn with_storable_port(cluster: Cluster) -> Result<Cluster, &'static str> {
 impl NamingService {
     /// The rules for a write that comes by no API: those of the version that this node stands in for, unless only the later
     /// ones can hold the service.
-    pub fn rules_for(&self, id: &ServiceId) -> Rules {
+    pub fn rules_for(&self, id: &ServiceId) -> ServiceRules {
         let has_kind = self.parts.registry.get(id).is_some_and(|it| it.read().declared_ephemeral.is_some());
         let is_later = self.compat.has(Behaviour::LaterV1) || has_kind || validate::service(id).is_err();
-        if is_later && self.has_later_rules() { Rules::Later } else { Rules::V1 }
+        if is_later && self.follows_2x_rules() { ServiceRules::Later } else { ServiceRules::V1 }
     }
 
     /// Creates a service. `is_ephemeral` fixes the kind of its instances.
@@ -101,7 +101,7 @@ impl NamingService {
     /// [`ServiceError::Exists`] and [`ServiceError::Failed`].
     pub async fn create_service(
         &self,
-        rules: Rules,
+        rules: ServiceRules,
         id: &ServiceId,
         settings: &Settings,
         is_ephemeral: Option<bool>,
@@ -110,7 +110,7 @@ impl NamingService {
             if registry.get(id).is_some() {
                 return Err(ServiceError::Exists);
             }
-            if rules == Rules::V1 || is_ephemeral.is_none() {
+            if rules == ServiceRules::V1 || is_ephemeral.is_none() {
                 services::create(registry, consistency, id, settings.clone())?;
             }
             Ok(is_ephemeral
@@ -123,7 +123,12 @@ impl NamingService {
     ///
     /// # Errors
     /// [`ServiceError::Unknown`] and [`ServiceError::Failed`].
-    pub async fn update_service(&self, rules: Rules, id: &ServiceId, edit: &SettingsEdit) -> Result<(), ServiceError> {
+    pub async fn update_service(
+        &self,
+        rules: ServiceRules,
+        id: &ServiceId,
+        edit: &SettingsEdit,
+    ) -> Result<(), ServiceError> {
         self.commit_audited(SERVICE_UPDATE, resource_of(id), id, |registry, consistency| {
             let service = registry.get(id).ok_or(ServiceError::Unknown)?;
             let state = service.read();
@@ -135,8 +140,8 @@ impl NamingService {
             let is_ephemeral = state.is_ephemeral();
             drop(state);
             Ok(match rules {
-                Rules::V1 => services::update(registry, consistency, id, settings),
-                Rules::Later => services::declare(registry, consistency, id, settings, is_ephemeral),
+                ServiceRules::V1 => services::update(registry, consistency, id, settings),
+                ServiceRules::Later => services::declare(registry, consistency, id, settings, is_ephemeral),
             }?)
         })
         .await
@@ -146,10 +151,10 @@ impl NamingService {
     ///
     /// # Errors
     /// [`ServiceError::Unknown`], [`ServiceError::InUse`] and [`ServiceError::Failed`].
-    pub async fn delete_service(&self, rules: Rules, id: &ServiceId) -> Result<(), ServiceError> {
+    pub async fn delete_service(&self, rules: ServiceRules, id: &ServiceId) -> Result<(), ServiceError> {
         self.commit_audited(SERVICE_DELETE, resource_of(id), id, |registry, consistency| {
             let has_instances = registry.get(id).ok_or(ServiceError::Unknown)?.read().all().next().is_some();
-            if has_instances && rules == Rules::Later {
+            if has_instances && rules == ServiceRules::Later {
                 return Err(ServiceError::InUse);
             }
             Ok(services::delete(registry, consistency, id)?)
@@ -204,7 +209,7 @@ impl NamingService {
             *last.lock() = result.clone().err();
             Ok(result?)
         };
-        let Parts { registry, consistency, .. } = &self.parts;
+        let NamingDependencies { registry, consistency, .. } = &self.parts;
         let committed = consistency.write_persistent(registry, id, Subject::Service, noted).await;
         committed.map_err(|error| match last.into_inner() {
             Some(last) if NamingError::from(last.clone()) == error => last,

@@ -13,7 +13,7 @@ use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::write::beat::BeatAnswer;
 
 use crate::NamingService;
-use crate::edits::Edit;
+use crate::edits::InstanceEdit;
 use crate::forward::FORWARDED_BY_TANDEM;
 
 /// Path of single instances.
@@ -34,7 +34,7 @@ pub type Params = Vec<(SmolStr, SmolStr)>;
 
 /// A request that goes to another member alone.
 #[derive(Debug)]
-pub struct Single<'a> {
+pub struct ForwardedRequest<'a> {
     /// Method.
     pub method: Method,
     /// Path with the context path.
@@ -87,8 +87,8 @@ impl NamingService {
     ///
     /// # Errors
     /// When the owner does not respond.
-    pub async fn send_alone(&self, owner: &str, request: Single<'_>) -> Result<(u16, Bytes), PeerError> {
-        let Single { method, path, mut headers, query, body } = request;
+    pub async fn send_alone(&self, owner: &str, request: ForwardedRequest<'_>) -> Result<(u16, Bytes), PeerError> {
+        let ForwardedRequest { method, path, mut headers, query, body } = request;
         if self.parts.members.is_tandem(owner) {
             headers.insert(FORWARDED_BY_TANDEM, HeaderValue::from_static("true"));
         }
@@ -124,7 +124,7 @@ impl NamingService {
         owner: SmolStr,
         id: &ServiceId,
         key: &InstanceKey,
-        edit: &Edit,
+        edit: &InstanceEdit,
     ) -> Result<(u16, Bytes), PeerError> {
         let mut params = address(id, key.clone());
         params.extend(edit.weight.map(|weight| ("weight".into(), java::double_text(weight))));
@@ -140,7 +140,7 @@ impl NamingService {
         (method, path): (&str, &str),
         params: Params,
     ) -> Result<(u16, Bytes), PeerError> {
-        let request = Single {
+        let request = ForwardedRequest {
             method: Method::try_from(method).unwrap_or_default(),
             path: &[&self.context_path, path].concat(),
             headers: HeaderMap::new(),

@@ -136,7 +136,7 @@ impl NamingService {
     /// # Errors
     /// When a member could not hold its name.
     pub fn check_new_service(&self, id: &ServiceId) -> Result<(), Rejection> {
-        validate::service(id).or_else(|error| self.rules().require_v2(error))
+        validate::service(id).or_else(|error| self.rules().require_2x(error))
     }
 
     /// Validates the address of an instance, and gives it the default cluster if it has none.
@@ -216,10 +216,10 @@ impl NamingService {
         }
         instance.instance_id = own_id(&instance)?;
         let rules = self.rules();
-        if rules.is_v2() {
+        if rules.is_2x() {
             self.check_kind(id, ephemeral)?;
         } else if let Err(error) = checked(id, instance.clone(), ephemeral) {
-            rules.require_v2(error)?;
+            rules.require_2x(error)?;
         }
         Ok(instance)
     }

@@ -10,8 +10,8 @@ use tandem_naming::model::{Instance, InstanceKey, ServiceId};
 use tandem_naming::write::beat::BeatAnswer;
 
 use crate::audited::{self, INSTANCE_DEREGISTER, INSTANCE_REGISTER};
-use crate::forward::Effect;
-use crate::route::accepted;
+use crate::forward::WriteEffect;
+use crate::route::success_body;
 pub use crate::validator::checked;
 use crate::{NamingService, v1};
 
@@ -21,7 +21,7 @@ impl NamingService {
     /// # Errors
     /// When this node still starts, or the owner refuses the write or does not respond.
     pub async fn register(&self, id: &ServiceId, instance: Instance) -> Result<(), NamingError> {
-        match self.at_owner(Kind::Register, id, &instance).await? {
+        match self.forward_to_owner(Kind::Register, id, &instance).await? {
             Some(_) => Ok(()),
             None => self.register_here(id, Instance { last_beat: now_ms(), ..instance }).await,
         }
@@ -32,7 +32,7 @@ impl NamingService {
     /// # Errors
     /// As [`Self::register`].
     pub async fn deregister(&self, id: &ServiceId, instance: &Instance) -> Result<(), NamingError> {
-        match self.at_owner(Kind::Deregister, id, instance).await? {
+        match self.forward_to_owner(Kind::Deregister, id, instance).await? {
             Some(_) => Ok(()),
             None => self.deregister_here(id, &instance.key(), instance.ephemeral).await,
         }
@@ -51,7 +51,7 @@ impl NamingService {
         id: &ServiceId,
         instance: &Instance,
     ) -> Result<Option<BeatAnswer>, NamingError> {
-        let forwarded = self.at_owner(Kind::Beat, id, instance).await;
+        let forwarded = self.forward_to_owner(Kind::Beat, id, instance).await;
         Ok(match forwarded.inspect_err(|_| self.note_undelivered_beat(id, &instance.key()))? {
             Some(body) => v1::beat_answer(&body),
             None => self.beat_here(id, &instance.key()),
@@ -60,7 +60,7 @@ impl NamingService {
 
     /// Notes the heartbeat of a known instance, if this node owns the service or may respond in place of its owner.
     /// Returns false if the heartbeat needs [`Self::beat`].
-    pub(crate) fn beat_at_once(&self, id: &ServiceId, key: InstanceKey) -> bool {
+    pub(crate) fn try_beat_locally(&self, id: &ServiceId, key: InstanceKey) -> bool {
         match self.other_owner(&id.name) {
             Some(owner) => self.parts.distro.answer_beat(&owner, id.clone(), key).is_some(),
             None => self.beat_here(id, &key).is_some(),
@@ -69,17 +69,23 @@ impl NamingService {
 
     /// Forwards a write if another member owns it, and returns the body of its response. `None` means that this node must
     /// apply the write.
-    async fn at_owner(&self, kind: Kind, id: &ServiceId, instance: &Instance) -> Result<Option<Bytes>, NamingError> {
-        self.started().await?;
-        let effect = || Effect {
+    async fn forward_to_owner(
+        &self,
+        kind: Kind,
+        id: &ServiceId,
+        instance: &Instance,
+    ) -> Result<Option<Bytes>, NamingError> {
+        self.require_started().await?;
+        let effect = || WriteEffect {
             service: (kind != Kind::Beat).then(|| id.clone()),
             is_persistent: !instance.ephemeral,
             removed: (kind == Kind::Deregister && instance.ephemeral).then(|| instance.key()),
         };
         let send = |owner: SmolStr| async move { self.send(&owner, kind, id, instance).await };
         let rules = self.rules();
-        let body =
-            accepted(self.search_owner(|| self.route(&rules, id, instance, instance.ephemeral), effect, send).await)?;
+        let body = success_body(
+            self.search_owner(|| self.route(&rules, id, instance, instance.ephemeral), effect, send).await,
+        )?;
         if body.is_some() && !instance.ephemeral && kind != Kind::Beat {
             let action = if kind == Kind::Deregister { INSTANCE_DEREGISTER } else { INSTANCE_REGISTER };
             audit::done(action, audited::instance(id, &instance.key()));
@@ -88,7 +94,7 @@ impl NamingService {
     }
 
     /// Waits a moment for the start of this node.
-    pub(crate) async fn started(&self) -> Result<(), NamingError> {
+    pub(crate) async fn require_started(&self) -> Result<(), NamingError> {
         match self.wait_started().await {
             true => Ok(()),
             false => Err(NamingError::Nacos(503, "this node is still starting".to_owned())),

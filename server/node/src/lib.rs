@@ -70,7 +70,7 @@ use tandem_naming::registry::Registry;
 use tandem_naming::switches::Switches;
 use tandem_naming::write::consistency::Consistency;
 use tandem_naming_service::sessions::Sessions;
-use tandem_naming_service::{NamingService, Parts};
+use tandem_naming_service::{NamingDependencies, NamingService};
 use tandem_persistent::before_jraft::BeforeJraft;
 use tandem_persistent::disk::folder::Folder;
 use tandem_persistent::member::{GroupMember, RaftHost, formats, identity};
@@ -207,7 +207,7 @@ impl Node {
             Arc::clone(&switches),
         );
         let (consistency, status) = (Arc::new(Consistency::default()), Arc::new(Status::new(wait_for_data)));
-        let parts = Parts {
+        let parts = NamingDependencies {
             registry: Arc::clone(&registry),
             consistency: Arc::clone(&consistency),
             members: Arc::clone(&members),

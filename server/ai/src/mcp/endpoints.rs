@@ -7,7 +7,7 @@ use serde::Deserialize as _;
 use tandem_config::store::write::Source;
 use tandem_naming::model::{Cluster, DEFAULT_CLUSTER, HealthChecker, Instance, InstanceId, Selector, ServiceId};
 use tandem_naming::write::services::Settings;
-use tandem_naming_service::services::{Rules, ServiceError};
+use tandem_naming_service::services::{ServiceError, ServiceRules};
 
 use super::model::{Address, Endpoint, EndpointSpec, FrontEndpoint, RemoteServer, Server, ServiceRef, StoredServer};
 use super::{FormerEndpoints, server_id};
@@ -209,7 +209,7 @@ impl Registries<'_> {
         let metadata = [(CREATED_MARK.to_owned(), "true".to_owned())].into();
         let settings = Settings { protect_threshold: 0.0, metadata, selector: Selector::None };
         if let Err(ServiceError::Failed(error)) =
-            self.naming.create_service(Rules::Later, service, &settings, Some(false)).await
+            self.naming.create_service(ServiceRules::Later, service, &settings, Some(false)).await
         {
             return Err(error.into());
         }
@@ -250,7 +250,7 @@ impl Registries<'_> {
             for instance in instances {
                 self.naming.remove_instance(service, instance).await?;
             }
-            if let Err(ServiceError::Failed(error)) = self.naming.delete_service(Rules::Later, service).await {
+            if let Err(ServiceError::Failed(error)) = self.naming.delete_service(ServiceRules::Later, service).await {
                 return Err(error.into());
             }
         }

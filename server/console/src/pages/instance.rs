@@ -87,7 +87,7 @@ pub(super) fn typed_metadata(visit: &Visit<'_>) -> Result<Metadata, Failure> {
 pub(super) fn show(visit: &Visit<'_>) -> Outcome {
     let (id, it) = find(visit, Action::Read)?;
     let (key, service) = (it.key(), visit.host.naming().get(&id).ok_or_else(Failure::unregistered)?);
-    let is_layered = visit.host.naming_service().is_layered(&id, &key);
+    let uses_override = visit.host.naming_service().uses_override(&id, &key);
     let state = service.read();
     let changes = state.override_at(&key).zip(state.record(&key)).map(|(changes, registered)| {
         context! {
@@ -100,7 +100,7 @@ pub(super) fn show(visit: &Visit<'_>) -> Outcome {
     });
     let page = context! {
         service => heading(visit, &id), ip => it.ip.as_str(), port => it.port, cluster => it.cluster_name.as_str(),
-        ephemeral => it.ephemeral, metadata => metadata_text(visit, "save", it.metadata.as_ref()), is_layered, changes,
+        ephemeral => it.ephemeral, metadata => metadata_text(visit, "save", it.metadata.as_ref()), uses_override, changes,
         outlast_s => visit.host.naming_service().overrides_outlast().as_secs(),
         present => basis::fingerprint(&metadata_state(it.metadata.as_ref())),
     };

@@ -8,7 +8,7 @@ use tandem_auth::resource::Action;
 use tandem_common::tasks;
 use tandem_naming::model::validate::WEIGHT_MAX;
 use tandem_naming::model::{Instance, InstanceKey, ServiceId, ServiceState};
-use tandem_naming_service::edits::Edit;
+use tandem_naming_service::edits::InstanceEdit;
 
 use super::question::{Subject, ask_first};
 use super::services::{heading, metadata, service};
@@ -98,7 +98,7 @@ pub(super) async fn change(visit: &Visit<'_>, action: &str) -> Outcome {
         "weight" => {
             let weight = typed_weight(visit)?;
             basis::check(visit, &weight_state(present.weight), &weight_state(weight))?;
-            naming.edit(&id, &key, Edit { weight: Some(weight), ..Edit::default() }).await?;
+            naming.edit(&id, &key, InstanceEdit { weight: Some(weight), ..InstanceEdit::default() }).await?;
         }
         "healthy" | "unhealthy" => {
             if present.ephemeral || !visit.host.naming().get(&id).is_some_and(|it| it.read().is_unchecked(&key)) {
@@ -139,7 +139,7 @@ fn ask_before_offline(visit: &Visit<'_>, id: &ServiceId, instance: &Instance) ->
     if !visit.host.naming().get(id).is_some_and(|it| it.read().all_shown().any(|other| is_substitute(&other))) {
         subject.note("No other healthy instance is online.", "没有其他在线的健康实例。");
     }
-    let [english, chinese] = match visit.host.naming_service().has_later_rules() {
+    let [english, chinese] = match visit.host.naming_service().follows_2x_rules() {
         true => [
             "Take this instance offline? Clients stop sending requests to it. Its address stays offline until an \
              operator brings it online, even if it registers again.",

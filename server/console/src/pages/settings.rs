@@ -5,7 +5,7 @@ use tandem_auth::resource::{Action, ResourceKind};
 use tandem_naming::health_check::unusable_header;
 use tandem_naming::model::{Cluster, HealthChecker, Metadata, Selector, ServiceState, validate};
 use tandem_naming::write::services::Settings;
-use tandem_naming_service::services::{Rules, SettingsEdit};
+use tandem_naming_service::services::{ServiceRules, SettingsEdit};
 
 use super::instance::{metadata_state, metadata_text, typed_metadata};
 use super::namespaces::in_registry;
@@ -24,7 +24,7 @@ const CHECK_CHARS_MAX: usize = 2_000;
 pub(super) fn show(visit: &Visit<'_>) -> Outcome {
     if visit.given("service").is_none() {
         visit.need_some(ResourceKind::Service, visit.need_namespace()?, Action::Write)?;
-        let has_kinds = visit.host.naming_service().has_later_rules();
+        let has_kinds = visit.host.naming_service().follows_2x_rules();
         return Ok(Reply::Page("settings", context! { has_kinds, metadata => metadata_text(visit, "create", None) }));
     }
     // Health checks may have credentials in their headers.
@@ -106,8 +106,8 @@ pub(super) async fn create(visit: &Visit<'_>) -> Outcome {
     })?;
     visit.need(&resource_of(&id), Action::Write)?;
     naming.check_new_service(&id)?;
-    let is_ephemeral = naming.has_later_rules().then(|| visit.raw("kind") != "persistent");
-    let rules = if is_ephemeral.is_some() { Rules::Later } else { Rules::V1 };
+    let is_ephemeral = naming.follows_2x_rules().then(|| visit.raw("kind") != "persistent");
+    let rules = if is_ephemeral.is_some() { ServiceRules::Later } else { ServiceRules::V1 };
     let settings = typed_settings(visit)?;
     naming.create_service(rules, &id, &settings, is_ephemeral).await?;
     Ok(Reply::Go(format!("settings?{}&done=saved", at(visit, &id))))
@@ -143,7 +143,7 @@ pub(super) async fn delete(visit: &Visit<'_>) -> Outcome {
         return Ok(question);
     }
     // The rules of 1.4 would delete its persistent instances with it.
-    visit.host.naming_service().delete_service(Rules::Later, &id).await?;
+    visit.host.naming_service().delete_service(ServiceRules::Later, &id).await?;
     Ok(Reply::Go(format!("services?ns={}&done=deleted", encode(visit.namespace()))))
 }
 

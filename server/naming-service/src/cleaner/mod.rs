@@ -1,31 +1,31 @@
 //! Ends what has outlived its instances: empty services, and an operator's changes to instances that have gone.
 //!
-//! An absence counts only as far as this node can be sure of it (`certainty`). What the Raft group holds is removed through the
+//! An absence counts only as far as this node can be sure of it (`reachability`). What the Raft group holds is removed through the
 //! group, and only while it is still as this node has found it.
 //!
 //! # Layout
-//! - `certainty`: when an absence is believed
+//! - `reachability`: when an absence is believed
 //! - `services`, `overrides`: the two kinds of removals
-//! - `memory`: what outlasts a restart
+//! - `state_file`: what outlasts a restart
 
-mod certainty;
-mod memory;
 mod overrides;
+mod reachability;
 mod services;
+mod state_file;
 
 use std::path::PathBuf;
 
 use futures::future::BoxFuture;
 
-use self::certainty::Certainty;
-use self::memory::Memory;
+use self::reachability::Reachability;
+use self::state_file::StateFile;
 use crate::NamingService;
 
 /// What both kinds of removals work with.
-struct Cleaning<'a> {
+struct CleanerContext<'a> {
     naming: &'a NamingService,
-    certainty: Certainty<'a>,
-    memory: Memory,
+    reachability: Reachability<'a>,
+    state_file: StateFile,
 }
 
 impl NamingService {
@@ -34,9 +34,13 @@ impl NamingService {
         Box::pin(async {
             // Until then, the log brings settings that have ended long ago.
             self.parts.status.wait_up().await;
-            let cleaning =
-                Cleaning { naming: self, certainty: Certainty::of(&self.parts.members), memory: Memory::load(file) };
-            futures::future::join3(cleaning.certainty.watch(), cleaning.end_overrides(), cleaning.end_services()).await;
+            let cleaning = CleanerContext {
+                naming: self,
+                reachability: Reachability::of(&self.parts.members),
+                state_file: StateFile::load(file),
+            };
+            futures::future::join3(cleaning.reachability.watch(), cleaning.end_overrides(), cleaning.end_services())
+                .await;
         })
     }
 }

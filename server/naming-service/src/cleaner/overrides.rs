@@ -15,8 +15,8 @@ use tandem_common::telemetry::audit;
 use tandem_naming::model::{InstanceKey, Override, ServiceId};
 use tokio::time::Instant;
 
-use super::Cleaning;
-use super::memory::Names;
+use super::CleanerContext;
+use super::state_file::StoredServiceId;
 use crate::audited;
 
 /// Time between two looks for instances that have gone.
@@ -24,10 +24,10 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// How long changes wait for their first instance, ms.
 const UNSEEN_MAX_MS: i64 = 30 * 24 * 3600 * 1000;
 /// How much longer the other members wait than the owner, which may not have seen the instance.
-const DEPUTY_DELAY: Duration = Duration::from_secs(10);
+const NON_OWNER_DELAY: Duration = Duration::from_secs(10);
 
 /// The changes at one address.
-struct Watched {
+struct TrackedOverride {
     changes: Override,
     /// When the instance was last seen, or the changes were made.
     since: Instant,
@@ -35,20 +35,20 @@ struct Watched {
     unseen_since_ms: Option<i64>,
 }
 
-type ByAddress = HashMap<InstanceKey, Watched>;
+type OverridesByAddress = HashMap<InstanceKey, TrackedOverride>;
 
-impl Cleaning<'_> {
+impl CleanerContext<'_> {
     /// Runs until dropped.
     pub(super) async fn end_overrides(&self) {
-        let remembered = std::mem::take(&mut self.memory.remembered.lock().overrides);
+        let remembered = std::mem::take(&mut self.state_file.state.lock().overrides);
         let mut remembered: HashMap<_, _> =
             remembered.into_iter().map(|(names, key, at)| ((names.id(), key), at)).collect();
         let mut watched = HashMap::new();
         loop {
             if self.look(&mut watched, std::mem::take(&mut remembered)) {
                 let entries = watched.iter().flat_map(|(id, all)| all.iter().map(move |one| (id, one)));
-                let entries = entries.map(|(id, (key, it))| (Names::of(id), key.clone(), it.unseen_since_ms));
-                self.memory.change(|remembered| remembered.overrides = entries.collect());
+                let entries = entries.map(|(id, (key, it))| (StoredServiceId::of(id), key.clone(), it.unseen_since_ms));
+                self.state_file.change(|remembered| remembered.overrides = entries.collect());
             }
             for (id, all) in &watched {
                 // Without a leader, each removal would wait for its timeout.
@@ -63,7 +63,7 @@ impl Cleaning<'_> {
     /// Notes which instances are there. Returns whether the memory must change.
     fn look(
         &self,
-        watched: &mut HashMap<ServiceId, ByAddress>,
+        watched: &mut HashMap<ServiceId, OverridesByAddress>,
         remembered: HashMap<(ServiceId, InstanceKey), Option<i64>>,
     ) -> bool {
         let (registry, now) = (&self.naming.parts.registry, Instant::now());
@@ -79,7 +79,7 @@ impl Cleaning<'_> {
                     // A stop hook changes the instance, and the instance leaves before the next look.
                     let unseen = (!state.as_ref().is_some_and(|state| state.has_lost(key))).then(now_ms);
                     let unseen_since_ms = remembered.get(&(id.clone(), key.clone())).copied().unwrap_or(unseen);
-                    Watched { changes: changes.clone(), since: now, unseen_since_ms }
+                    TrackedOverride { changes: changes.clone(), since: now, unseen_since_ms }
                 });
                 if one.changes != *changes {
                     (one.changes, one.since) = (changes.clone(), now);
@@ -95,14 +95,14 @@ impl Cleaning<'_> {
     }
 
     /// Removes the changes of a service that are over. Returns false if the Raft group does not commit that.
-    async fn end_in(&self, id: &ServiceId, all: &ByAddress) -> bool {
-        let delay = if self.naming.owns(&id.name) { PERIOD } else { DEPUTY_DELAY };
+    async fn end_in(&self, id: &ServiceId, all: &OverridesByAddress) -> bool {
+        let delay = if self.naming.owns(&id.name) { PERIOD } else { NON_OWNER_DELAY };
         let needed = self.naming.settings.overrides_outlast.saturating_add(delay);
-        let has_ended = |it: &Watched| {
+        let has_ended = |it: &TrackedOverride| {
             !it.changes.stays_offline()
                 && it.since.elapsed() >= needed
                 && it.unseen_since_ms.is_none_or(|since| now_ms().saturating_sub(since) > UNSEEN_MAX_MS)
-                && self.certainty.believes(it.since.elapsed(), needed, true)
+                && self.reachability.confirms_absence(it.since.elapsed(), needed, true)
         };
         let ended = Vec::from_iter(all.iter().filter(|(_, it)| has_ended(it)).map(|(key, _)| key));
         let Some(writer) = (!ended.is_empty()).then(|| self.naming.writer().ok()).flatten() else { return true };

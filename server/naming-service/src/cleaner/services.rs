@@ -11,24 +11,25 @@ use tandem_naming::model::ServiceId;
 use tandem_naming::write::services;
 use tokio::time::sleep;
 
-use super::Cleaning;
-use super::memory::Names;
+use super::CleanerContext;
+use super::state_file::StoredServiceId;
 use crate::permitted::resource_of;
 use crate::services::ServiceError;
-use crate::{Parts, audited};
+use crate::{NamingDependencies, audited};
 
 /// How long a service stays empty beside members of Nacos 2.x or 3.x. They remove it after one to two minutes,
 /// and its settings a minute later.
 const LATER_EMPTY_MAX: Duration = Duration::from_secs(180);
 
-impl Cleaning<'_> {
+impl CleanerContext<'_> {
     /// Runs until dropped.
     pub(super) async fn end_services(&self) {
-        let (settings, Parts { registry, members, .. }) = (&self.naming.settings, &self.naming.parts);
+        let (settings, NamingDependencies { registry, members, .. }) = (&self.naming.settings, &self.naming.parts);
         if !settings.empty_service_auto_clean {
             return;
         }
-        let mut cleaner = Cleaner::knowing(self.memory.remembered.lock().services.iter().map(Names::id).collect());
+        let mut cleaner =
+            Cleaner::knowing(self.state_file.state.lock().services.iter().map(StoredServiceId::id).collect());
         // A node that joins may be in its own ring without being in those of the others.
         let is_judge = |name: &str| members.phase() == Phase::Serving && self.naming.owns(name);
         sleep(settings.empty_service_initial_delay).await;
@@ -51,9 +52,9 @@ impl Cleaning<'_> {
                     Err(_) => {}
                 }
             }
-            let used: HashSet<_> = cleaner.used().iter().map(Names::of).collect();
-            if used != self.memory.remembered.lock().services {
-                self.memory.change(|remembered| remembered.services = used);
+            let used: HashSet<_> = cleaner.used().iter().map(StoredServiceId::of).collect();
+            if used != self.state_file.state.lock().services {
+                self.state_file.change(|state| state.services = used);
             }
             sleep(settings.empty_service_period).await;
         }
@@ -67,7 +68,7 @@ impl Cleaning<'_> {
             period.saturating_mul(EMPTY_RUNS)
         };
         let absent = period.saturating_mul(found.runs);
-        absent >= needed && (found.is_local || self.certainty.believes(absent, needed, found.has_settings()))
+        absent >= needed && (found.is_local || self.reachability.confirms_absence(absent, needed, found.has_settings()))
     }
 
     async fn end(&self, id: &ServiceId, found: &Emptiness) -> Result<(), ServiceError> {

@@ -1,11 +1,11 @@
 //! The connections of this node's clients, each with the ephemeral instances that live as long as it does.
 //!
 //! Instances reach the other members by the table of clients ([`tandem_naming::clients`]). While a member lacks that table,
-//! they go by the `stand_in`. When the members change, the new way is opened for all sessions before the old one is closed,
+//! they go by the `heartbeat_proxy`. When the members change, the new way is opened for all sessions before the old one is closed,
 //! so no instance is missing in between.
 
+mod heartbeat_proxy;
 mod session;
-mod stand_in;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +16,8 @@ use smol_str::SmolStr;
 use tandem_common::flaw::{Flaw, is_broken};
 use tandem_naming::model::{Instance, ServiceId};
 
-pub use self::session::{Ending, Session};
-use self::stand_in::StandIn;
+use self::heartbeat_proxy::HeartbeatProxy;
+pub use self::session::{Session, SessionEnd};
 use crate::NamingService;
 use crate::rules::Rejection;
 
@@ -26,19 +26,19 @@ const OVERLAP: Duration = Duration::from_secs(3);
 
 /// How instances reach the other members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum ReplicationMode {
     Table,
-    StandIn,
+    HeartbeatProxy,
     Both,
 }
 
-impl Way {
-    fn has_table(self) -> bool {
-        self != Way::StandIn
+impl ReplicationMode {
+    fn uses_client_table(self) -> bool {
+        self != ReplicationMode::HeartbeatProxy
     }
 
-    fn has_stand_in(self) -> bool {
-        self != Way::Table
+    fn uses_heartbeat_proxy(self) -> bool {
+        self != ReplicationMode::Table
     }
 }
 
@@ -46,28 +46,28 @@ impl Way {
 #[derive(Debug)]
 pub struct Sessions {
     naming: Arc<NamingService>,
-    stand_in: Arc<StandIn>,
-    open: Mutex<Open>,
+    heartbeat_proxy: Arc<HeartbeatProxy>,
+    open: Mutex<OpenSessions>,
 }
 
 #[derive(Debug)]
-struct Open {
+struct OpenSessions {
     sessions: IndexMap<SmolStr, Arc<Session>>,
     /// The way of new sessions.
-    way: Way,
+    mode: ReplicationMode,
 }
 
 impl Sessions {
     /// Creates the sessions of a node. They need [`Self::run`].
     pub fn new(naming: Arc<NamingService>) -> Arc<Self> {
-        let open = Mutex::new(Open { sessions: IndexMap::new(), way: Self::fitting_way(&naming) });
-        Arc::new(Sessions { stand_in: StandIn::new(Arc::clone(&naming)), naming, open })
+        let open = Mutex::new(OpenSessions { sessions: IndexMap::new(), mode: Self::required_mode(&naming) });
+        Arc::new(Sessions { heartbeat_proxy: HeartbeatProxy::new(Arc::clone(&naming)), naming, open })
     }
 
     /// Opens the session of the connection with this id. `probe` asks its client for a sign of life.
     pub fn open(self: &Arc<Self>, id: SmolStr, probe: impl Fn() + Send + Sync + 'static) -> Arc<Session> {
         let mut open = self.open.lock();
-        let session = Arc::new(Session::new(Arc::clone(self), id.clone(), open.way, Box::new(probe)));
+        let session = Arc::new(Session::new(Arc::clone(self), id.clone(), open.mode, Box::new(probe)));
         open.sessions.insert(id, Arc::clone(&session));
         session
     }
@@ -84,32 +84,39 @@ impl Sessions {
     /// Follows the members, asks doubted clients for a sign of life, and sends the heartbeats of the stand-in, until
     /// dropped.
     pub async fn run(self: Arc<Self>) {
-        futures::future::join3(self.follow_members(), self.probe_doubted(), Arc::clone(&self.stand_in).run()).await;
+        futures::future::join3(
+            self.follow_members(),
+            self.probe_disputed_clients(),
+            Arc::clone(&self.heartbeat_proxy).run(),
+        )
+        .await;
     }
 
-    fn fitting_way(naming: &NamingService) -> Way {
+    fn required_mode(naming: &NamingService) -> ReplicationMode {
         let needs_stand_in = !naming.is_standalone && naming.parts.members.member_of_v1().is_some();
-        if needs_stand_in { Way::StandIn } else { Way::Table }
+        if needs_stand_in { ReplicationMode::HeartbeatProxy } else { ReplicationMode::Table }
     }
 
     async fn follow_members(&self) {
         let mut members = self.naming.parts.members.subscribe();
         loop {
             members.mark_unchanged();
-            let way = Self::fitting_way(&self.naming);
-            if way == self.open.lock().way {
+            let mode = Self::required_mode(&self.naming);
+            if mode == self.open.lock().mode {
                 // The sender lives as long as the members.
                 let _ = members.changed().await;
                 continue;
             }
-            if self.take(Way::Both).await {
+            if self.take(ReplicationMode::Both).await {
                 self.naming.parts.distro.flush().await;
                 tokio::time::sleep(OVERLAP).await;
             }
-            let way = Self::fitting_way(&self.naming);
-            self.take(way).await;
-            match way {
-                Way::Table => tracing::info!("the instances of gRPC clients are replicated with their clients"),
+            let mode = Self::required_mode(&self.naming);
+            self.take(mode).await;
+            match mode {
+                ReplicationMode::Table => {
+                    tracing::info!("the instances of gRPC clients are replicated with their clients")
+                }
                 _ => tracing::info!(
                     "a member does not support replicated gRPC clients, so this node sends heartbeats on behalf of \
                      its gRPC clients"
@@ -119,23 +126,23 @@ impl Sessions {
     }
 
     /// Puts all sessions on a way. Returns whether one of them has instances.
-    async fn take(&self, way: Way) -> bool {
+    async fn take(&self, mode: ReplicationMode) -> bool {
         let sessions: Vec<_> = {
             let mut open = self.open.lock();
-            open.way = way;
+            open.mode = mode;
             open.sessions.values().cloned().collect()
         };
         let (mut held, mut gone) = (Vec::new(), Vec::new());
         let mut has_instances = false;
         for session in sessions {
-            has_instances |= session.take(way, &mut held, &mut gone);
+            has_instances |= session.take(mode, &mut held, &mut gone);
             tokio::task::coop::consume_budget().await;
         }
-        self.stand_in.send(held, gone, false).await;
+        self.heartbeat_proxy.send(held, gone, false).await;
         has_instances
     }
 
-    async fn probe_doubted(&self) {
+    async fn probe_disputed_clients(&self) {
         loop {
             for id in self.naming.parts.distro.clients().doubted().await {
                 let session = self.open.lock().sessions.get(&id).cloned();

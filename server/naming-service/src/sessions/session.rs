@@ -13,18 +13,18 @@ use tandem_naming::clients::{Clients, Registrations};
 use tandem_naming::model::{Instance, InstanceId, InstanceKey, ServiceId, memory};
 use tokio::time::Instant;
 
-use super::stand_in::Addresses;
-use super::{Sessions, Way};
+use super::heartbeat_proxy::ServiceRegistrations;
+use super::{ReplicationMode, Sessions};
 use crate::rules::{self, Rejection};
 
 /// How long the instances of a client that was sent away stay. Official clients register again within 3 s of connecting.
 const LINGER: Duration = Duration::from_secs(15);
 /// A client that answers no probe counts as alive when it has sent messages for this long.
-const KEEPS_TALKING: Duration = Duration::from_secs(2);
+const TALKING_CONFIRMS_AFTER: Duration = Duration::from_secs(2);
 
 /// Why a connection ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ending {
+pub enum SessionEnd {
     /// The connection is closed, so the instances are removed. Those of a client that was sent away stay for a moment.
     Gone,
     /// This node stops. The other members keep the instances as those of a dead node.
@@ -36,22 +36,22 @@ pub struct Session {
     sessions: Arc<Sessions>,
     id: SmolStr,
     probe: Box<dyn Fn() + Send + Sync>,
-    doubt: Mutex<Option<Doubt>>,
-    is_sent_away: AtomicBool,
-    state: Mutex<State>,
+    doubt: Mutex<Option<PendingProbe>>,
+    is_reconnect_requested: AtomicBool,
+    state: Mutex<SessionState>,
 }
 
 /// Another connection claims an address of this one, and the client was probed.
 #[derive(Debug, Default)]
-struct Doubt {
+struct PendingProbe {
     /// The first message since then.
     heard: Option<Instant>,
 }
 
 #[derive(Debug)]
-struct State {
+struct SessionState {
     published: IndexMap<ServiceId, Box<[Registrations]>>,
-    way: Way,
+    mode: ReplicationMode,
     is_closed: bool,
 }
 
@@ -71,9 +71,14 @@ pub(super) fn asked(given: Instance, ephemeral: bool) -> Instance {
 }
 
 impl Session {
-    pub(super) fn new(sessions: Arc<Sessions>, id: SmolStr, way: Way, probe: Box<dyn Fn() + Send + Sync>) -> Self {
-        let state = Mutex::new(State { published: IndexMap::new(), way, is_closed: false });
-        Session { sessions, id, probe, doubt: Mutex::default(), is_sent_away: AtomicBool::new(false), state }
+    pub(super) fn new(
+        sessions: Arc<Sessions>,
+        id: SmolStr,
+        mode: ReplicationMode,
+        probe: Box<dyn Fn() + Send + Sync>,
+    ) -> Self {
+        let state = Mutex::new(SessionState { published: IndexMap::new(), mode, is_closed: false });
+        Session { sessions, id, probe, doubt: Mutex::default(), is_reconnect_requested: AtomicBool::new(false), state }
     }
 
     fn clients(&self) -> &Clients {
@@ -106,7 +111,7 @@ impl Session {
     }
 
     async fn publish(&self, id: ServiceId, held: Box<[Registrations]>, named: Option<InstanceKey>) {
-        let stand_in = &self.sessions.stand_in;
+        let heartbeat_proxy = &self.sessions.heartbeat_proxy;
         let gone = {
             let mut state = self.state.lock();
             if state.is_closed {
@@ -117,16 +122,16 @@ impl Session {
                 false => state.published.insert(id.clone(), held.clone()),
             };
             let former = former.unwrap_or_default();
-            if state.way.has_table() {
+            if state.mode.uses_client_table() {
                 self.clients().publish(&self.id, &id, &held, named.clone());
             }
-            if !state.way.has_stand_in() {
-                return stand_in.clear(&id, held.iter().chain(&former).map(|given| given[0].key()).chain(named));
+            if !state.mode.uses_heartbeat_proxy() {
+                return heartbeat_proxy.clear(&id, held.iter().chain(&former).map(|given| given[0].key()).chain(named));
             }
-            stand_in.replace(&id, &former, &held)
+            heartbeat_proxy.replace(&id, &former, &held)
         };
         // Boxed, so that other requests need no room for it.
-        Box::pin(stand_in.send(held.into_iter().map(|given| (id.clone(), given)).collect(), gone, true)).await;
+        Box::pin(heartbeat_proxy.send(held.into_iter().map(|given| (id.clone(), given)).collect(), gone, true)).await;
     }
 
     /// Whether the connection has instances.
@@ -137,7 +142,7 @@ impl Session {
     /// Notes a message of the client. One alone confirms nothing: it may have been under way since before the client moved.
     pub fn heard(&self) {
         let first = self.doubt.lock().as_mut().map(|doubt| *doubt.heard.get_or_insert_with(Instant::now));
-        if first.is_some_and(|first| first.elapsed() >= KEEPS_TALKING) {
+        if first.is_some_and(|first| first.elapsed() >= TALKING_CONFIRMS_AFTER) {
             self.answered();
         }
     }
@@ -146,60 +151,65 @@ impl Session {
     pub fn answered(&self) {
         let doubt = self.doubt.lock().take();
         // A client that moves still answers here for a moment. That must not undo what it does at its next node.
-        if doubt.is_some() && !self.is_sent_away.load(Ordering::Relaxed) {
+        if doubt.is_some() && !self.is_reconnect_requested.load(Ordering::Relaxed) {
             self.clients().confirm(&self.id);
         }
     }
 
     /// Notes that the client was asked to connect to another node. Its instances outlast the connection for a moment then.
-    pub fn send_away(&self) {
-        if !self.is_sent_away.swap(true, Ordering::Relaxed) {
+    pub fn note_reconnect_requested(&self) {
+        if !self.is_reconnect_requested.swap(true, Ordering::Relaxed) {
             self.clients().leave(&self.id);
         }
     }
 
     pub(super) fn doubt(&self) {
-        *self.doubt.lock() = Some(Doubt::default());
+        *self.doubt.lock() = Some(PendingProbe::default());
         (self.probe)();
     }
 
     /// Puts the instances on another way, and adds what the stand-in must send for that. Returns whether there are any.
-    pub(super) fn take(&self, way: Way, held: &mut Addresses, gone: &mut Addresses) -> bool {
-        let (mut state, stand_in) = (self.state.lock(), &self.sessions.stand_in);
-        let former = std::mem::replace(&mut state.way, way);
+    pub(super) fn take(
+        &self,
+        mode: ReplicationMode,
+        held: &mut ServiceRegistrations,
+        gone: &mut ServiceRegistrations,
+    ) -> bool {
+        let (mut state, heartbeat_proxy) = (self.state.lock(), &self.sessions.heartbeat_proxy);
+        let former = std::mem::replace(&mut state.mode, mode);
         for (id, addresses) in &state.published {
-            if way.has_table() && !former.has_table() {
+            if mode.uses_client_table() && !former.uses_client_table() {
                 self.clients().publish(&self.id, id, addresses, None);
             }
-            if way.has_stand_in() && !former.has_stand_in() {
-                stand_in.replace(id, &[], addresses);
+            if mode.uses_heartbeat_proxy() && !former.uses_heartbeat_proxy() {
+                heartbeat_proxy.replace(id, &[], addresses);
                 held.extend(addresses.iter().map(|given| (id.clone(), Arc::clone(given))));
-            } else if !way.has_stand_in() {
-                gone.extend(stand_in.replace(id, addresses, &[]));
+            } else if !mode.uses_heartbeat_proxy() {
+                gone.extend(heartbeat_proxy.replace(id, addresses, &[]));
             }
         }
-        if !way.has_table() && !state.is_closed {
+        if !mode.uses_client_table() && !state.is_closed {
             self.clients().end(&self.id);
         }
         !state.published.is_empty()
     }
 
     /// Ends the session with its connection.
-    pub async fn close(self: &Arc<Self>, ending: Ending) {
+    pub async fn close(self: &Arc<Self>, ending: SessionEnd) {
         self.sessions.open.lock().sessions.swap_remove(&self.id);
         let published = {
             let mut state = self.state.lock();
             state.is_closed = true;
             std::mem::take(&mut state.published)
         };
-        if published.is_empty() || ending == Ending::NodeStops {
+        if published.is_empty() || ending == SessionEnd::NodeStops {
             return;
         }
-        let stand_in = &self.sessions.stand_in;
-        let gone = published.iter().flat_map(|(id, addresses)| stand_in.replace(id, addresses, &[])).collect();
-        if !self.is_sent_away.load(Ordering::Relaxed) {
+        let heartbeat_proxy = &self.sessions.heartbeat_proxy;
+        let gone = published.iter().flat_map(|(id, addresses)| heartbeat_proxy.replace(id, addresses, &[])).collect();
+        if !self.is_reconnect_requested.load(Ordering::Relaxed) {
             self.clients().end(&self.id);
-            return stand_in.send(Vec::new(), gone, false).await;
+            return heartbeat_proxy.send(Vec::new(), gone, false).await;
         }
         // The records of the stand-in expire without their heartbeats.
         let session = Arc::clone(self);

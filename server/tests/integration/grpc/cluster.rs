@@ -171,7 +171,7 @@ async fn a_deregistration_outlives_the_failure_of_the_responsible_member() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_service_is_ephemeral_before_its_owner_has_replicated_it() {
     let (nodes, _homes) = cluster(Peer::Tandem).await;
-    eventually("the rules of 2.x", async || nodes.iter().all(|node| node.naming.has_later_rules())).await;
+    eventually("the rules of 2.x", async || nodes.iter().all(|node| node.naming.follows_2x_rules())).await;
     let client = Client::start(nodes[0].settings.grpc_port().unwrap()).await;
     let register_both = async |name: String| {
         client.done("InstanceRequest", registration(&name, 1)).await;

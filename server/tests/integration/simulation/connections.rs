@@ -9,7 +9,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use smol_str::format_smolstr;
 use tandem_naming::model::Instance;
-use tandem_naming_service::sessions::{Ending, Session};
+use tandem_naming_service::sessions::{Session, SessionEnd};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -101,7 +101,7 @@ async fn serve(session: Arc<Session>, mut arrived: mpsc::UnboundedReceiver<Messa
         }
         let _ = respond.send(());
     }
-    session.close(Ending::Gone).await;
+    session.close(SessionEnd::Gone).await;
 }
 
 /// A connected client of a simulated cluster.

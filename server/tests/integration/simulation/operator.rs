@@ -13,8 +13,8 @@ use tandem_common::simulation::elapsed_ms;
 use tandem_naming::model::{DEFAULT_CLUSTER, InstanceKey, Selector, ServiceId};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::services::Settings;
-use tandem_naming_service::overrides::Patch;
-use tandem_naming_service::services::Rules;
+use tandem_naming_service::overrides::OverridePatch;
+use tandem_naming_service::services::ServiceRules;
 use tokio::time::sleep;
 
 use super::checks::{CLIENT_IP, FIRST_CLIENT, service};
@@ -83,12 +83,12 @@ impl Operator {
                     let Some(port) = port else {
                         let metadata = [("set".to_owned(), value.to_string())].into();
                         let settings = Settings { protect_threshold: 0.0, metadata, selector: Selector::None };
-                        return drop(node.naming.update_service(Rules::Later, &id, &settings.into()).await);
+                        return drop(node.naming.update_service(ServiceRules::Later, &id, &settings.into()).await);
                     };
                     let enabled = Some(port >= FIRST_CLIENT || value % 2 == 0);
                     let _ = node
                         .naming
-                        .patch(&id, &key(port), Patch { weight: Some(value.into()), enabled, metadata: None })
+                        .patch(&id, &key(port), OverridePatch { weight: Some(value.into()), enabled, metadata: None })
                         .await;
                 }));
             }

@@ -41,7 +41,7 @@ pub(crate) async fn detail(call: NamingCall<'_>) -> Outcome<InstanceDetail> {
 
 /// The instance at an address. It waits a moment for a registration that another member has taken.
 pub(super) async fn shown_instance(naming: &NamingService, id: &ServiceId, key: &InstanceKey) -> Outcome<Instance> {
-    naming.comes_to_know(id, Some(key)).await;
+    naming.wait_until_known(id, Some(key)).await;
     let service = naming.read().get(id);
     let Some(state) = service.as_ref().map(|service| service.read()).filter(|state| !state.is_empty()) else {
         return Err(NOT_FOUND.with_status(404, empty_cluster(id, key)));

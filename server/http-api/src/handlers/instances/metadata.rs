@@ -58,7 +58,7 @@ async fn edit(call: NamingCall<'_>, action: Action) -> Outcome<UpdatedInstances>
 /// Without `instances`, `/v1` selects all, whatever `consistencyType` says. Each instance comes with whether it is ephemeral.
 async fn selected_in_v1(call: NamingCall<'_>, id: &ServiceId) -> Outcome<Vec<(InstanceKey, bool)>> {
     let named = addresses(&call.params().optional("instances", "[]")).ok_or_else(|| ApiError::illegal(NO_ARRAY))?;
-    call.naming().comes_to_know(id, named.last()).await;
+    call.naming().wait_until_known(id, named.last()).await;
     Ok(call.naming().registered(id, &named))
 }
 

@@ -7,8 +7,8 @@ use tandem_naming::error::NamingError;
 use tandem_naming::model::validate::{group_of, name_of};
 use tandem_naming::model::{ServiceId, metadata};
 use tandem_naming::push::user_agent::{Agent, ClientType};
-use tandem_naming_service::edits::Edit;
-use tandem_naming_service::overrides::Patch;
+use tandem_naming_service::edits::InstanceEdit;
+use tandem_naming_service::overrides::OverridePatch;
 
 use super::detail::shown_instance;
 use super::parameters::{NO_VERSION, cluster, double, instance_of_1_4, key, service_id};
@@ -28,7 +28,7 @@ pub(crate) async fn update(call: NamingCall<'_>) -> Outcome<Done> {
     if call.api == Api::V1 {
         instance = call.naming().check_instance(instance)?;
     }
-    if !call.naming().comes_to_know(&id, None).await {
+    if !call.naming().wait_until_known(&id, None).await {
         return Err(INSTANCE_ERROR.because(no_service(&id, instance.ephemeral)));
     }
     let patch = if call.api == Api::V1 { edit_in_v1(call.params())?.into() } else { patch_in_form(call)? };
@@ -69,11 +69,11 @@ pub(crate) async fn patch(call: NamingCall<'_>) -> Outcome<Patched> {
     let id = call.service_argument(Write)?;
     if call.api == Api::V1 {
         let key = key(params, cluster(params))?;
-        let Edit { weight, enabled, metadata, .. } = edit_in_v1(params)?;
+        let InstanceEdit { weight, enabled, metadata, .. } = edit_in_v1(params)?;
         let metadata = metadata.flatten();
         call.naming().check_metadata(metadata.as_ref())?;
         shown_instance(call.naming(), &id, &key).await?;
-        call.naming().patch(&id, &key, Patch { weight, enabled, metadata }).await?;
+        call.naming().patch(&id, &key, OverridePatch { weight, enabled, metadata }).await?;
         return Ok(Patched);
     }
     let key = if call.api == Api::V2 {
@@ -105,9 +105,9 @@ async fn patch_as_owner(services: NamingServices<'_>, params: &Params) -> Outcom
 }
 
 /// The fields that the parameters of `/v1` name. Empty metadata clears it.
-fn edit_in_v1(params: &Params) -> Result<Edit, NamingError> {
+fn edit_in_v1(params: &Params) -> Result<InstanceEdit, NamingError> {
     let given = |name| Some(params.optional(name, "")).filter(|text| !java::is_blank(text));
-    Ok(Edit {
+    Ok(InstanceEdit {
         metadata: params.get("metadata").map(|_| metadata::parse(&params.optional("metadata", ""))).transpose()?,
         app: given("app").map(Into::into),
         weight: given("weight").map(|text| double(&text)).transpose()?,
@@ -117,11 +117,11 @@ fn edit_in_v1(params: &Params) -> Result<Edit, NamingError> {
 }
 
 /// The fields that a form of `/v2` or `/v3` names. Empty metadata clears it.
-fn patch_in_form(call: NamingCall<'_>) -> Outcome<Patch> {
+fn patch_in_form(call: NamingCall<'_>) -> Outcome<OverridePatch> {
     let weight = call.weight()?;
     let enabled = call.flag("enabled")?;
     let metadata = call.metadata()?;
-    Ok(Patch { weight, enabled, metadata: call.params().get("metadata").map(|_| metadata.unwrap_or_default()) })
+    Ok(OverridePatch { weight, enabled, metadata: call.params().get("metadata").map(|_| metadata.unwrap_or_default()) })
 }
 
 /// The official message for an update in an unknown service.

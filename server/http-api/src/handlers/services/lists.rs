@@ -44,7 +44,7 @@ impl Listing {
         let user = call.request.user.as_ref();
         let work = async { call.naming().listed(user, &self.selection, self.search.as_ref()).map(write) };
         let is_small = self.plain_page.is_some_and(|size| size <= SMALL_PAGE_MAX);
-        if is_small && call.naming().has_at_hand(user, &self.selection) {
+        if is_small && call.naming().can_list_from_cache(user, &self.selection) {
             return work.await;
         }
         large_reads::one_at_a_time(call.services.large_reads(), call.request, work).await

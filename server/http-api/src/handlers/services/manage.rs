@@ -7,7 +7,7 @@ use tandem_java::{self as java, charset::Charset};
 use tandem_naming::error::NamingError;
 use tandem_naming::model::{Selector, ServiceId, metadata, selector};
 use tandem_naming::write::services::Settings;
-use tandem_naming_service::services::{Rules, ServiceError, SettingsEdit};
+use tandem_naming_service::services::{ServiceError, ServiceRules, SettingsEdit};
 
 use super::detail::service_bound_by_spring;
 use crate::api_error::ApiError;
@@ -100,11 +100,11 @@ pub(crate) async fn selector_types(_: NamingCall<'_>) -> Outcome<Wrapped<[&'stat
 
 /// A write by `/v1` follows the rules of Nacos 1.4 while a member could not hold the result of the later rules.
 fn with_rules_of_members(call: NamingCall<'_>) -> NamingCall<'_> {
-    if call.api == Api::V1 && !call.naming().has_later_rules() { call.by(Api::Nacos14) } else { call }
+    if call.api == Api::V1 && !call.naming().follows_2x_rules() { call.by(Api::Nacos14) } else { call }
 }
 
-fn rules(api: Api) -> Rules {
-    if api == Api::Nacos14 { Rules::V1 } else { Rules::Later }
+fn rules(api: Api) -> ServiceRules {
+    if api == Api::Nacos14 { ServiceRules::V1 } else { ServiceRules::Later }
 }
 
 fn settings_in_v1(call: NamingCall<'_>, protect_threshold: f32) -> Outcome<Settings> {

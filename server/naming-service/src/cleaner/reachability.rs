@@ -23,21 +23,21 @@ const SETTLING: Duration = Duration::from_secs(10);
 /// How much longer settings wait for an instance that a silent member may have.
 const SILENCE_MAX: Duration = Duration::from_secs(3600);
 
-pub(super) struct Certainty<'a> {
+pub(super) struct Reachability<'a> {
     members: &'a Members,
-    seen: Mutex<Seen>,
+    seen: Mutex<ReachHistory>,
 }
 
-struct Seen {
+struct ReachHistory {
     at: Instant,
     /// Since when this node has reached a majority, and since when all members.
     majority: Option<Instant>,
     all: Option<Instant>,
 }
 
-impl<'a> Certainty<'a> {
+impl<'a> Reachability<'a> {
     pub(super) fn of(members: &'a Members) -> Self {
-        Certainty { members, seen: Mutex::new(Seen { at: Instant::now(), majority: None, all: None }) }
+        Reachability { members, seen: Mutex::new(ReachHistory { at: Instant::now(), majority: None, all: None }) }
     }
 
     /// Follows the members until dropped.
@@ -51,7 +51,7 @@ impl<'a> Certainty<'a> {
     /// For how long this node has known the clients of a majority, and those of all members.
     fn lasted(&self) -> [Option<Duration>; 2] {
         let reach = if is_broken(Flaw::CleansAlone) { Reach::All } else { self.members.reach() };
-        let (now, Seen { at, majority, all }) = (Instant::now(), &mut *self.seen.lock());
+        let (now, ReachHistory { at, majority, all }) = (Instant::now(), &mut *self.seen.lock());
         let is_awake = std::mem::replace(at, now) + SUSPENDED > now;
         [(majority, Reach::Majority), (all, Reach::All)].map(|(since, needed)| {
             *since = (is_awake && reach >= needed).then(|| since.unwrap_or(now));
@@ -60,7 +60,7 @@ impl<'a> Certainty<'a> {
     }
 
     /// Whether shared data ends that has been without instances for `absent`, and ends after `needed`.
-    pub(super) fn believes(&self, absent: Duration, needed: Duration, has_settings: bool) -> bool {
+    pub(super) fn confirms_absence(&self, absent: Duration, needed: Duration, has_settings: bool) -> bool {
         let [majority, all] = self.lasted().map(|known| known.map(|known| known.min(absent)));
         let wait_for_silent_members = if has_settings { SILENCE_MAX } else { Duration::ZERO };
         let is_believed = all >= Some(needed) || majority >= Some(needed.saturating_add(wait_for_silent_members));

@@ -33,7 +33,7 @@ use tracing::debug;
 use crate::NamingService;
 
 /// Addresses of a client that are registered or deregistered at a time.
-const AT_ONCE: usize = 16;
+const CONCURRENT_WRITES: usize = 16;
 /// Time between two looks for instances that are due.
 const TICK: Duration = Duration::from_secs(1);
 /// Shortest time between two looks for removed instances. Every registration would wake that task otherwise.
@@ -47,18 +47,18 @@ const RETRIED_FOR: Duration = Duration::from_secs(30);
 const RETRIES_MAX: usize = 10_000;
 
 /// The instances that this node stands in for.
-pub(super) struct StandIn {
+pub(super) struct HeartbeatProxy {
     naming: Arc<NamingService>,
-    held: Mutex<IndexMap<ServiceId, IndexMap<InstanceKey, Held>>>,
+    held: Mutex<IndexMap<ServiceId, IndexMap<InstanceKey, ProxiedAddress>>>,
     retries: Arc<Semaphore>,
 }
 
 /// Registrations with their services.
-pub(super) type Addresses = Vec<(ServiceId, Registrations)>;
+pub(super) type ServiceRegistrations = Vec<(ServiceId, Registrations)>;
 
 /// An address that clients hold.
 #[derive(Debug)]
-struct Held {
+struct ProxiedAddress {
     /// One entry for each connection, the latest last.
     holders: Vec<Registrations>,
     next_beat: Instant,
@@ -66,16 +66,16 @@ struct Held {
     is_listed: bool,
 }
 
-impl fmt::Debug for StandIn {
+impl fmt::Debug for HeartbeatProxy {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("StandIn").field("held", &self.held).finish_non_exhaustive()
     }
 }
 
-impl StandIn {
+impl HeartbeatProxy {
     pub(super) fn new(naming: Arc<NamingService>) -> Arc<Self> {
         let retries = Arc::new(Semaphore::new(RETRIES_MAX));
-        Arc::new(StandIn { naming, held: Mutex::default(), retries })
+        Arc::new(HeartbeatProxy { naming, held: Mutex::default(), retries })
     }
 
     /// Sends beats, for ever.
@@ -96,7 +96,7 @@ impl StandIn {
             for (id, given) in due {
                 let naming = &self.naming;
                 let is_settled = naming.is_settled(&id, &given);
-                if is_settled && naming.beat_at_once(&id, given[0].key()) {
+                if is_settled && naming.try_beat_locally(&id, given[0].key()) {
                     continue;
                 }
                 let instances = Arc::clone(&self);
@@ -114,29 +114,40 @@ impl StandIn {
 
     /// Notes what a connection holds in a service in place of `former`. Returns what it has given up. If the caller never
     /// gets to [`Self::send`], those instances expire.
-    pub(super) fn replace(&self, id: &ServiceId, former: &[Registrations], held: &[Registrations]) -> Addresses {
+    pub(super) fn replace(
+        &self,
+        id: &ServiceId,
+        former: &[Registrations],
+        held: &[Registrations],
+    ) -> ServiceRegistrations {
         held.iter().for_each(|given| self.hold(id, given));
         let kept: HashSet<_> = held.iter().map(|given| given[0].key()).collect();
         let gone = former.iter().filter(|given| !kept.contains(&given[0].key()));
-        gone.filter_map(|given| Some((id.clone(), self.let_go(given[0].connection()?, id, &given[0].key())?))).collect()
+        gone.filter_map(|given| Some((id.clone(), self.release_address(given[0].connection()?, id, &given[0].key())?)))
+            .collect()
     }
 
     /// Takes registrations and then removals to their owners. A failed removal is repeated only if the client `is_asking`
     /// for it. A client that lost its connection registers at another node, and a late removal would take its instance
     /// away there.
-    pub(super) async fn send(self: &Arc<Self>, held: Addresses, gone: Addresses, is_asking: bool) {
+    pub(super) async fn send(
+        self: &Arc<Self>,
+        held: ServiceRegistrations,
+        gone: ServiceRegistrations,
+        is_asking: bool,
+    ) {
         let register = |(id, given): (ServiceId, Registrations)| async move {
             consume_budget().await;
-            self.register_anew(&id, &given).await;
+            self.register_after_others(&id, &given).await;
         };
-        stream::iter(held).for_each_concurrent(AT_ONCE, register).await;
+        stream::iter(held).for_each_concurrent(CONCURRENT_WRITES, register).await;
         let withdraw = |(id, given): (ServiceId, Registrations)| async move {
             consume_budget().await;
             if !self.withdraw(&id, &given, is_asking).await && is_asking {
                 self.withdraw_later(id, given);
             }
         };
-        stream::iter(gone).for_each_concurrent(AT_ONCE, withdraw).await;
+        stream::iter(gone).for_each_concurrent(CONCURRENT_WRITES, withdraw).await;
     }
 
     /// Removes the records that a stand-in has left at these addresses. Its node may have stopped, and the record would
@@ -152,7 +163,7 @@ impl StandIn {
 
     fn hold(&self, id: &ServiceId, given: &Registrations) {
         let mut held = self.held.lock();
-        let known = held.entry(id.clone()).or_default().entry(given[0].key()).or_insert_with(|| Held {
+        let known = held.entry(id.clone()).or_default().entry(given[0].key()).or_insert_with(|| ProxiedAddress {
             holders: Vec::with_capacity(1),
             next_beat: Instant::now(),
             // The record of an earlier connection may be there, and then a registration changes nothing.
@@ -165,7 +176,7 @@ impl StandIn {
 
     /// Registers what a connection has just asked for. The owner may know another connection at the address only by the
     /// former registration of this one, which had the same data, so the others go first.
-    async fn register_anew(&self, id: &ServiceId, given: &[Instance]) {
+    async fn register_after_others(&self, id: &ServiceId, given: &[Instance]) {
         for other in self.holders(id, &given[0].key()) {
             if other[0].connection() != given[0].connection() {
                 self.register(id, &other).await;
@@ -206,13 +217,13 @@ impl StandIn {
             return true;
         }
         // The other connections go first, so that the address is never missing.
-        let (key, has_later_rules) = (given[0].key(), || self.naming.has_later_rules());
+        let (key, follows_2x_rules) = (given[0].key(), || self.naming.follows_2x_rules());
         let others = self.holders(id, &key);
         for other in &others {
             self.register(id, other).await;
         }
         if !others.is_empty() {
-            return !has_later_rules() || self.remove(id, given, false).await;
+            return !follows_2x_rules() || self.remove(id, given, false).await;
         }
         let is_done = self.remove(id, given, is_asking).await;
         // A connection may have registered the address meanwhile.
@@ -238,7 +249,7 @@ impl StandIn {
     }
 
     /// A connection gives an address up. Returns its registrations there, which get no more beats.
-    fn let_go(&self, connection: &SmolStr, id: &ServiceId, key: &InstanceKey) -> Option<Registrations> {
+    fn release_address(&self, connection: &SmolStr, id: &ServiceId, key: &InstanceKey) -> Option<Registrations> {
         let mut held = self.held.lock();
         let of_service = held.get_mut(id)?;
         let holders = &mut of_service.get_mut(key)?.holders;
@@ -283,12 +294,12 @@ impl StandIn {
         self.change(id, key, |held| held.next_beat = Instant::now() + PERIOD_MIN);
     }
 
-    fn change(&self, id: &ServiceId, key: &InstanceKey, change: impl FnOnce(&mut Held)) {
+    fn change(&self, id: &ServiceId, key: &InstanceKey, change: impl FnOnce(&mut ProxiedAddress)) {
         self.held.lock().get_mut(id).and_then(|held| held.get_mut(key)).map(change);
     }
 
     /// Instances whose beat is due.
-    fn due(&self) -> Addresses {
+    fn due(&self) -> ServiceRegistrations {
         let now = Instant::now();
         let mut due = Vec::new();
         for (id, instances) in self.held.lock().iter_mut() {
@@ -301,7 +312,7 @@ impl StandIn {
     }
 
     /// Instances of a service that have disappeared from the registry.
-    fn removed(&self, id: &ServiceId) -> Addresses {
+    fn removed(&self, id: &ServiceId) -> ServiceRegistrations {
         let mut held = self.held.lock();
         let Some(instances) = held.get_mut(id) else { return Vec::new() };
         let service = self.naming.parts.registry.get(id);

@@ -19,11 +19,11 @@ static NOT_WRITTEN: Seldom = Seldom::every(Duration::from_secs(300));
 
 /// The namespace and the name of a service.
 #[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(super) struct Names(SmolStr, Arc<str>);
+pub(super) struct StoredServiceId(SmolStr, Arc<str>);
 
-impl Names {
+impl StoredServiceId {
     pub(super) fn of(id: &ServiceId) -> Self {
-        Names(id.namespace.clone(), Arc::clone(&id.name))
+        StoredServiceId(id.namespace.clone(), Arc::clone(&id.name))
     }
 
     pub(super) fn id(&self) -> ServiceId {
@@ -33,33 +33,33 @@ impl Names {
 
 /// The content of the file.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Remembered {
+pub(super) struct CleanerState {
     /// The services with settings that have had instances.
-    pub(super) services: HashSet<Names>,
+    pub(super) services: HashSet<StoredServiceId>,
     /// The addresses with changes. Those that still wait for their instance have the time since when, ms since the epoch.
-    pub(super) overrides: Vec<(Names, InstanceKey, Option<i64>)>,
+    pub(super) overrides: Vec<(StoredServiceId, InstanceKey, Option<i64>)>,
 }
 
-pub(super) struct Memory {
+pub(super) struct StateFile {
     file: Option<PathBuf>,
-    pub(super) remembered: Mutex<Remembered>,
+    pub(super) state: Mutex<CleanerState>,
 }
 
-impl Memory {
+impl StateFile {
     pub(super) fn load(file: Option<PathBuf>) -> Self {
         let read = |path: &PathBuf| {
             let parsed = serde_json::from_slice(&std::fs::read(path).ok()?);
             parsed.inspect_err(|error| tracing::warn!(%error, "{} is damaged, and is recreated", path.display())).ok()
         };
-        Memory { remembered: Mutex::new(file.as_ref().and_then(read).unwrap_or_default()), file }
+        StateFile { state: Mutex::new(file.as_ref().and_then(read).unwrap_or_default()), file }
     }
 
     /// Changes what is remembered, and writes the file.
-    pub(super) fn change(&self, change: impl FnOnce(&mut Remembered)) {
+    pub(super) fn change(&self, change: impl FnOnce(&mut CleanerState)) {
         let Some(path) = &self.file else { return };
-        let mut remembered = self.remembered.lock();
-        change(&mut remembered);
-        if let Err(error) = tasks::wait(|| save(path, &remembered))
+        let mut state = self.state.lock();
+        change(&mut state);
+        if let Err(error) = tasks::wait(|| save(path, &state))
             && NOT_WRITTEN.is_due()
         {
             tracing::warn!(%error, "{} cannot be written", path.display());
@@ -67,8 +67,8 @@ impl Memory {
     }
 }
 
-fn save(path: &Path, remembered: &Remembered) -> io::Result<()> {
+fn save(path: &Path, state: &CleanerState) -> io::Result<()> {
     let next = path.with_extension("next");
-    private::create(&next)?.write_all(&serde_json::to_vec(remembered)?)?;
+    private::create(&next)?.write_all(&serde_json::to_vec(state)?)?;
     std::fs::rename(next, path)
 }

@@ -15,7 +15,7 @@ impl NamingService {
     pub fn note_undelivered_beat(&self, id: &ServiceId, key: &InstanceKey) {
         let registry = &self.parts.registry;
         if let (true, Some(service), Some(key)) =
-            (self.parts.members.owns_by_address(), registry.get(id), self.beating(&self.rules(), id, key))
+            (self.parts.members.owns_by_address(), registry.get(id), self.heartbeat_target(&self.rules(), id, key))
         {
             registry.update(&service, |state| (state.ephemeral.beat(&key, now_ms()).is_some(), Change::default()));
         }
@@ -40,7 +40,12 @@ impl NamingService {
     }
 
     /// The ephemeral instance for which a heartbeat counts, by the rules of Nacos 2.x.
-    pub(crate) fn beating(&self, rules: &RequestRules, id: &ServiceId, key: &InstanceKey) -> Option<InstanceKey> {
+    pub(crate) fn heartbeat_target(
+        &self,
+        rules: &RequestRules,
+        id: &ServiceId,
+        key: &InstanceKey,
+    ) -> Option<InstanceKey> {
         let is_known = self.parts.registry.get(id)?.read().ephemeral.contains_key(key);
         if is_known { Some(key.clone()) } else { self.in_other_clusters(rules, id, key, true).pop() }
     }

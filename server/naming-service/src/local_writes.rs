@@ -13,7 +13,7 @@ use tandem_naming::write::instances;
 
 use crate::audited::{self, INSTANCE_DEREGISTER, INSTANCE_REGISTER, INSTANCE_UPDATE};
 use crate::rules::RequestRules;
-use crate::{NamingService, Parts};
+use crate::{NamingDependencies, NamingService};
 
 impl NamingService {
     /// Registers an instance or replaces its record.
@@ -22,7 +22,7 @@ impl NamingService {
     /// When the instance is invalid or finds no memory, or the group does not commit it.
     pub async fn register_here(&self, id: &ServiceId, instance: Instance) -> Result<(), NamingError> {
         self.admit_record(id, std::slice::from_ref(&instance))?;
-        let Parts { registry, consistency, .. } = &self.parts;
+        let NamingDependencies { registry, consistency, .. } = &self.parts;
         if instance.ephemeral {
             return instances::register(registry, consistency, id, instance);
         }
@@ -57,7 +57,7 @@ impl NamingService {
     pub fn beat_here(&self, id: &ServiceId, key: &InstanceKey) -> Option<BeatAnswer> {
         let refresh = |key: &InstanceKey| beat::refresh(&self.parts.registry, id, key, now_ms());
         let rules = self.rules();
-        if rules.knows_clients_by_address() { refresh(&self.beating(&rules, id, key)?) } else { refresh(key) }
+        if rules.knows_clients_by_address() { refresh(&self.heartbeat_target(&rules, id, key)?) } else { refresh(key) }
     }
 
     /// Sets the health of an instance by hand.
@@ -99,14 +99,14 @@ impl NamingService {
         key: &InstanceKey,
         ephemeral: bool,
     ) -> Result<(), NamingError> {
-        let Parts { registry, consistency, .. } = &self.parts;
+        let NamingDependencies { registry, consistency, .. } = &self.parts;
         let deregister = |registry: &Registry, consistency: &Consistency| {
             instances::deregister(registry, consistency, id, key, ephemeral)
         };
         let is_held =
             |service: Arc<Service>| service.read().ephemeral.get(key).is_some_and(|it| it.connection().is_some());
         match ephemeral {
-            true if registry.get(id).is_some_and(is_held) && rules.is_v2() => Ok(()),
+            true if registry.get(id).is_some_and(is_held) && rules.is_2x() => Ok(()),
             true => deregister(registry, consistency),
             false => {
                 let write = consistency.write_instance(registry, id, key, &deregister);
