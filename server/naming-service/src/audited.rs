@@ -1,5 +1,5 @@
-//! The names of changes to services and instances in the audit log (docs/audit.md). What clients do with their ephemeral
-//! instances is not recorded.
+//! The actions and subjects under which the audit log records changes to services and instances (docs/audit.md). The writes of
+//! clients to their ephemeral instances are not recorded.
 
 use tandem_naming::model::{InstanceKey, ServiceId};
 
@@ -10,18 +10,19 @@ pub(crate) const SERVICE_UPDATE: &str = "service.update";
 pub(crate) const SERVICE_DELETE: &str = "service.delete";
 /// The registration of a persistent instance.
 pub const INSTANCE_REGISTER: &str = "instance.register";
-/// Its deregistration.
+/// The deregistration of a persistent instance.
 pub const INSTANCE_DEREGISTER: &str = "instance.deregister";
 /// An operator's change to an instance.
 pub const INSTANCE_UPDATE: &str = "instance.update";
-/// The end of such changes.
+/// The automatic removal of an operator's changes, after their instance has gone.
 pub(crate) const INSTANCE_RESET: &str = "instance.reset";
 
+/// Returns the subject for one instance.
 pub(crate) fn instance(id: &ServiceId, key: &InstanceKey) -> String {
     instances(id, std::slice::from_ref(key))
 }
 
-/// The addresses come last, because the log cuts a long subject.
+/// Returns the subject for up to 50 instances. The addresses come last, because the log truncates a long subject.
 pub(crate) fn instances(id: &ServiceId, keys: &[InstanceKey]) -> String {
     let addresses = keys.iter().take(50).map(|key| format!(" {}:{}@{}", key.ip, key.port, key.cluster));
     resource_of(id) + &addresses.collect::<String>()

@@ -1,5 +1,7 @@
-//! Changes of registered instances by HTTP v1 and the console. For Nacos 2.x clients, changes go into
-//! [the operator's layer](crate::overrides). For other clients, the owner of the service changes the record.
+//! Changes single fields of registered instances, for HTTP v1 and the console.
+//!
+//! If an instance was registered by the rules of Nacos 2.x, the change is stored apart from the registration, as an *override*
+//! ([`crate::overrides`]). For any other instance, the member that owns the service changes the registration itself.
 
 use std::time::Duration;
 
@@ -23,7 +25,7 @@ use crate::{NamingDependencies, NamingService};
 /// How long a change waits for the registration that it is meant for.
 const REPLICATION_MAX: Duration = Duration::from_millis(300);
 
-/// The fields of an instance that a request names. The layer has no application and no health.
+/// The fields of an instance that a request changes. `None` leaves a field as it is. An override ignores `app` and `healthy`.
 #[derive(Debug, Clone, Default)]
 #[allow(missing_docs, reason = "the fields of `Instance`")]
 pub struct InstanceEdit {
@@ -50,7 +52,9 @@ impl InstanceEdit {
         if let Some(metadata) = &self.metadata {
             instance.metadata.clone_from(metadata);
         }
-        instance.app = self.app.clone().or(instance.app.take());
+        if self.app.is_some() {
+            instance.app.clone_from(&self.app);
+        }
         instance.weight = self.weight.unwrap_or(instance.weight);
         instance.healthy = self.healthy.unwrap_or(instance.healthy);
         instance.enabled = self.enabled.unwrap_or(instance.enabled);
@@ -69,7 +73,7 @@ impl NamingService {
         self.is_ephemeral(id, key).is_some()
     }
 
-    /// The kind of the instance at this address, if there is one.
+    /// Returns whether the instance at this address is ephemeral, or `None` if there is no instance.
     pub fn is_ephemeral(&self, id: &ServiceId, key: &InstanceKey) -> Option<bool> {
         self.parts.registry.get(id)?.read().record(key).map(|record| record.ephemeral)
     }
@@ -77,15 +81,15 @@ impl NamingService {
     /// Whether the service exists, with an instance at `key` if that is given. Waits a moment for a registration that the
     /// owner has acknowledged and that is still on its way here.
     pub async fn wait_until_known(&self, id: &ServiceId, key: Option<&InstanceKey>) -> bool {
-        let knows = || key.map_or_else(|| self.read().get(id).is_some(), |key| self.is_registered(id, key));
+        let is_known = || key.map_or_else(|| self.read().get(id).is_some(), |key| self.is_registered(id, key));
         let end = Instant::now() + REPLICATION_MAX;
-        while !knows() && !self.is_standalone && Instant::now() < end {
+        while !is_known() && !self.is_standalone && Instant::now() < end {
             tokio::time::sleep(REPLICATION_MAX / 30).await;
         }
-        knows()
+        is_known()
     }
 
-    /// Replaces the metadata of an instance, at whichever member must do it. The operator's layer gets only the entries
+    /// Replaces the metadata of an instance, at whichever member must do it. An override gets only the entries
     /// that differ from the registration, so that its client can still change the others.
     ///
     /// # Errors
@@ -98,7 +102,9 @@ impl NamingService {
     ) -> Result<(), ReplaceMetadataError> {
         self.check_metadata(Some(&metadata))?;
         let registered = self.parts.registry.get(id).and_then(|it| it.read().record(key)?.metadata.clone());
-        if let Some(registered) = registered.filter(|_| self.uses_override(id, key)) {
+        if let Some(registered) = registered
+            && self.uses_override(id, key)
+        {
             if let Some(name) = registered.keys().find(|name| !metadata.contains_key(*name)) {
                 return Err(ReplaceMetadataError::RegisteredKey(name.clone()));
             }
@@ -119,7 +125,9 @@ impl NamingService {
         }
         let effect = || WriteEffect { service: Some(id.clone()), ..WriteEffect::default() };
         let send = |owner| self.send_patch(owner, id, key, &edit);
-        if success_body(self.search_owner(|| self.other_owner(&id.name), effect, send).await)?.is_some() {
+        let response = self.search_owner(|| self.other_owner(&id.name), effect, send).await;
+        let was_forwarded = success_body(response)?.is_some();
+        if was_forwarded {
             audit::done(INSTANCE_UPDATE, audited::instance(id, key));
             return Ok(());
         }
@@ -174,8 +182,10 @@ impl NamingService {
         Ok(audit::change(INSTANCE_UPDATE, audited::instance(id, &key), write).await?)
     }
 
-    /// Adds metadata to instances, or removes its keys. Returns the official names of the instances. As in Nacos 2.x, the
-    /// layer changes at the `named` addresses also beside a kind, and at all addresses without `targets`.
+    /// Adds metadata to several instances, or removes its keys from them. Returns the names that Nacos gives the changed instances.
+    ///
+    /// `targets` selects the instances as Nacos 1.4 does: by a list, or all ephemeral or all persistent ones. Instances that use
+    /// overrides are selected as in Nacos 2.x instead: the `named` addresses count even beside a kind, and no targets mean all.
     ///
     /// # Errors
     /// As [`Self::edit_metadata`].
@@ -188,22 +198,25 @@ impl NamingService {
         action: Action,
     ) -> Result<Vec<String>, Rejection> {
         let uses_override = |(key, _): &(InstanceKey, bool)| self.uses_override(id, key);
-        let meant = match &targets {
-            Some(Targets::Instances(meant)) => meant.clone(),
+        let selected = match &targets {
+            Some(Targets::Instances(selected)) => selected.clone(),
             Some(Targets::Kind { ephemeral }) => {
                 self.registered(id, &[]).into_iter().filter(|(_, kind)| kind == ephemeral).collect()
             }
             None => self.registered(id, &[]).into_iter().filter(uses_override).collect(),
         };
         if action == Action::Update {
-            self.admit_added_metadata(given, meant.len())?;
+            self.admit_added_metadata(given, selected.len())?;
         }
-        let (mut layered, others): (Vec<_>, Vec<_>) = meant.into_iter().partition(uses_override);
-        let targets = targets.filter(|_| layered.is_empty()).unwrap_or(Targets::Instances(others));
-        if !layered.is_empty() && !named.is_empty() {
-            layered = self.registered(id, named).into_iter().filter(uses_override).collect();
+        let (mut with_override, others): (Vec<_>, Vec<_>) = selected.into_iter().partition(uses_override);
+        let targets = match targets {
+            Some(targets) if with_override.is_empty() => targets,
+            _ => Targets::Instances(others),
+        };
+        if !with_override.is_empty() && !named.is_empty() {
+            with_override = self.registered(id, named).into_iter().filter(uses_override).collect();
         }
-        let mut updated = self.edit_metadata(id, &layered, given, action).await?;
+        let mut updated = self.edit_metadata(id, &with_override, given, action).await?;
         let batch = |registry: &Registry, consistency: &Consistency| {
             metadata_batch::apply(registry, consistency, id, &targets, given, action, self.growth_max)
         };

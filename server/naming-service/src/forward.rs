@@ -1,16 +1,16 @@
-//! Keeps this node consistent with a write that it forwarded to the owner of the service.
+//! Handles the response to a write that this node has forwarded to the member that owns the service.
 //!
-//! | write | owner | then this node |
+//! | the write | the owner | so this node |
 //! |---|---|---|
-//! | persistent | does not respond, or is an official node that accepts it | runs the write as well |
-//! | persistent, or to a service with persistent data | accepts it | waits until it has applied the Raft log |
+//! | is persistent | does not respond, or is a Nacos node and accepts it | runs the write as well |
+//! | is persistent, or its service has persistent data | accepts it | waits until it has applied the Raft log |
 //! | deregisters an ephemeral instance | accepts it | remembers the removal |
-//! | any | is a Tandem node that has gone, or that takes another member for the owner | looks for the owner again |
+//! | any | is a Tandem node that is down, or that considers another member the owner | looks for the owner again |
 //!
-//! For some seconds after each change of leader, an official member responds `ok` to persistent writes that it loses
-//! (compat/spec/jraft.md §8). A write that was committed already changes nothing when it runs again.
+//! The reason for the first row: for some seconds after a change of leader, a Nacos member responds with `ok` to persistent writes
+//! that it loses (compat/spec/jraft.md §8). A write that was committed already changes nothing when it runs again.
 //!
-//! A write is not repeated after a timeout, because the owner may still apply it after a later one of the same client.
+//! An ephemeral write is not repeated after a timeout. The owner could still apply it after a later write of the same client.
 
 use std::time::Duration;
 
@@ -24,11 +24,11 @@ use tokio::time::{Instant, timeout};
 
 use crate::{NamingService, v1};
 
-/// Part of the response to a write for a service that the receiver does not own: of HTTP v1, and by the rules of 2.x.
+/// The text in the response of HTTP v1 to a forwarded write that the receiver does not own. Nacos sends it with status 400.
 pub const MISDIRECTED: &str = "receive invalid redirect request from peer";
-/// See [`MISDIRECTED`].
+/// The text in the response to a typed write that the receiver does not own.
 pub const OTHER_OWNER: &str = "the members disagree about the owner of";
-/// The status of that response for a Tandem node. Other callers get 400.
+/// The status of those two responses if the sender is a Tandem node. Other callers get 400.
 pub const MISDIRECTED_STATUS: u16 = 421;
 /// The header by which a single forwarded request asks for that status.
 pub const FORWARDED_BY_TANDEM: &str = "tandem-forwarded";
@@ -40,7 +40,7 @@ const SEARCH_PAUSE: Duration = Duration::from_millis(25);
 
 static NOT_FORWARDED: Seldom = Seldom::every(Duration::from_secs(1));
 
-/// The changes of a forwarded write. The default stands for a heartbeat.
+/// What a forwarded write changes. The default value, which changes nothing, is that of a heartbeat.
 #[derive(Debug, Default)]
 pub struct WriteEffect {
     /// The service, if the request names a valid one.
@@ -51,7 +51,7 @@ pub struct WriteEffect {
     pub removed: Option<InstanceKey>,
 }
 
-/// When a write first missed its owner.
+/// The state of one write's search for its owner: the time at which it first went to the wrong member.
 #[derive(Debug, Default)]
 pub struct OwnerSearch(Option<Instant>);
 
@@ -67,7 +67,7 @@ pub enum Forwarded {
 }
 
 impl NamingService {
-    /// Awaits `sending`, which takes a write to `owner`, and follows the table of this module.
+    /// Awaits `sending`, which sends a write to `owner`, and then acts on the response as the table of this module says.
     pub async fn forward(
         &self,
         owner: &str,
@@ -77,42 +77,57 @@ impl NamingService {
     ) -> Forwarded {
         let began = now_ms();
         let response = sending.await;
-        let may_be_lost = || match &response {
-            Ok((status, _)) => *status == 200 && !self.parts.members.is_tandem(owner),
-            Err(_) => true,
-        };
-        if effect.is_persistent && self.group.get().is_some() && may_be_lost() {
+        if effect.is_persistent && self.group.get().is_some() && self.may_be_lost(owner, &response) {
             return Forwarded::AlsoHere;
         }
-        if self.has_missed_owner(owner, &response) && search.0.get_or_insert_with(Instant::now).elapsed() < SEARCH_MAX {
-            // Boxed, so that other writes need no room for it.
-            Box::pin(self.wait_for_ring_change(owner, response == Err(PeerError::Refused))).await;
-            return Forwarded::Again;
-        }
-        let (status, body) = response.unwrap_or_else(|error| {
-            if NOT_FORWARDED.is_due() {
-                tracing::warn!(owner, %error, "a request could not be forwarded");
+        if self.has_missed_owner(owner, &response) {
+            let first_miss = *search.0.get_or_insert_with(Instant::now);
+            if first_miss.elapsed() < SEARCH_MAX {
+                // This future is boxed, so that the futures of all other writes stay small.
+                Box::pin(self.wait_for_ring_change(owner, response == Err(PeerError::Refused))).await;
+                return Forwarded::Again;
             }
-            (500, v1::exception(&error, owner).into())
-        });
-        if let (200, Some(id)) = (status, effect.service) {
-            let group = self.group.get().filter(|group| effect.is_persistent || group.holds(&id));
-            if let Some(key) = effect.removed.filter(|_| !self.parts.members.owns_by_address()) {
+        }
+        let (status, body) = match response {
+            Ok(response) => response,
+            Err(error) => {
+                if NOT_FORWARDED.is_due() {
+                    tracing::warn!(owner, %error, "a request could not be forwarded");
+                }
+                return Forwarded::Answered(500, v1::exception(&error, owner).into());
+            }
+        };
+        if status == 200
+            && let Some(id) = effect.service
+        {
+            let replica = self.group.get().filter(|replica| effect.is_persistent || replica.holds(&id));
+            if let Some(key) = effect.removed
+                && !self.parts.members.owns_by_address()
+            {
                 self.remember_removal(owner, id, key, began);
             }
-            if let Some(group) = group {
-                group.wait_until_applied().await;
+            if let Some(replica) = replica {
+                replica.wait_until_applied().await;
             }
         }
         Forwarded::Answered(status, body)
     }
 
-    /// Whether a write has missed its owner among Tandem nodes. Beside official members the rings differ for many seconds.
+    /// Whether a persistent write may not have been committed, although the owner has not refused it.
+    fn may_be_lost(&self, owner: &str, response: &Result<(u16, Bytes), PeerError>) -> bool {
+        match response {
+            Ok((status, _)) => *status == 200 && !self.parts.members.is_tandem(owner),
+            Err(_) => true,
+        }
+    }
+
+    /// Whether a write went to the wrong member, and a retry is likely to find the owner. That holds only among Tandem nodes: Nacos
+    /// members take many seconds to agree on a new owner.
     fn has_missed_owner(&self, owner: &str, response: &Result<(u16, Bytes), PeerError>) -> bool {
         let members = &self.parts.members;
         let has_missed_owner = match response {
             Ok((MISDIRECTED_STATUS, _)) => true,
-            // The refusal of a member that does not own an address.
+            // A member that does not own an address refuses in this way. The text is part of the protocol of Nacos.
             Ok((400, body)) if String::from_utf8_lossy(body).contains(MISDIRECTED) => true,
             Err(PeerError::Refused | PeerError::NoMember | PeerError::Transport(_)) => true,
             Ok(_) | Err(PeerError::Timeout | PeerError::ConnectTimeout | PeerError::Status(..)) => false,
@@ -128,15 +143,16 @@ impl NamingService {
         let _ = timeout(SEARCH_PAUSE, changes.changed()).await;
     }
 
-    /// Remembers the removal of an instance that was deregistered at its owner, at this time or later (ms since the
-    /// epoch). An official owner replicates the removal seconds later, or never if it dies first or waits for a dead node.
-    /// A new owner would then restore the instance although the client got `ok`. A Tandem owner without the stream
-    /// sends lists that cannot express a removal.
+    /// Remembers that the owner has deregistered an instance, at the earliest at `at` (in milliseconds since the epoch).
+    ///
+    /// A Nacos owner replicates the removal seconds later, or never if it dies first. A new owner would then restore the instance,
+    /// although the client got `ok`. The same holds for a Tandem owner that replicates whole lists instead of single changes.
     fn remember_removal(&self, owner: &str, id: ServiceId, key: InstanceKey, at: i64) {
-        match self.parts.members.streams_with(owner) {
-            // The owner has sent the removal, but it may not be here yet.
-            true => self.parts.distro.doubt(id, key),
-            false => self.parts.distro.removed_at_owner(&id, key, at),
+        if self.parts.members.streams_with(owner) {
+            // The owner has sent the removal as a single change, but it may not have arrived yet.
+            self.parts.distro.doubt(id, key);
+        } else {
+            self.parts.distro.removed_at_owner(&id, key, at);
         }
     }
 }

@@ -1,6 +1,8 @@
-//! Which instance an HTTP client means. Nacos 1.4 goes by address, port and cluster. Nacos 2.x knows the client by
-//! address and port, so its heartbeats and its deregistration count whatever cluster they name, and a registration in
-//! another cluster moves its instance there.
+//! Finds the instance that the request of an HTTP client refers to.
+//!
+//! Nacos 1.4 identifies an instance by its address, port and cluster. Nacos 2.x identifies the client by address and port alone.
+//! There, a heartbeat or a deregistration counts whichever cluster it names, and a registration in another cluster moves the
+//! instance to that cluster.
 
 use tandem_common::clock::now_ms;
 use tandem_naming::changes::Change;
@@ -13,15 +15,18 @@ impl NamingService {
     /// Notes a heartbeat that did not reach the owner of its address. Official members take seconds to agree on a new
     /// owner, and this node tells them meanwhile that the client is alive.
     pub fn note_undelivered_beat(&self, id: &ServiceId, key: &InstanceKey) {
-        let registry = &self.parts.registry;
-        if let (true, Some(service), Some(key)) =
-            (self.parts.members.owns_by_address(), registry.get(id), self.heartbeat_target(&self.rules(), id, key))
-        {
-            registry.update(&service, |state| (state.ephemeral.beat(&key, now_ms()).is_some(), Change::default()));
+        if !self.parts.members.owns_by_address() {
+            return;
         }
+        let Some(service) = self.parts.registry.get(id) else { return };
+        let Some(key) = self.heartbeat_target(&self.rules(), id, key) else { return };
+        self.parts.registry.update(&service, |state| {
+            state.ephemeral.beat(&key, now_ms());
+            ((), Change::default())
+        });
     }
 
-    /// The instances that the same client has in other clusters. None by the rules of Nacos 1.4.
+    /// Returns the instances that the same HTTP client has in other clusters. By the rules of Nacos 1.4, there are none.
     pub(crate) fn in_other_clusters(
         &self,
         rules: &RequestRules,
@@ -29,9 +34,10 @@ impl NamingService {
         key: &InstanceKey,
         ephemeral: bool,
     ) -> Vec<InstanceKey> {
-        let Some(service) = rules.knows_clients_by_address().then(|| self.parts.registry.get(id)).flatten() else {
+        if !rules.knows_clients_by_address() {
             return Vec::new();
-        };
+        }
+        let Some(service) = self.parts.registry.get(id) else { return Vec::new() };
         let state = service.read();
         let clusters = state.clusters.keys().filter(|cluster| **cluster != key.cluster);
         let others = clusters.map(|cluster| InstanceKey { cluster: cluster.into(), ..key.clone() });
@@ -39,7 +45,7 @@ impl NamingService {
         others.filter(|other| state.instances(ephemeral).get(other).is_some_and(is_of_http)).collect()
     }
 
-    /// The ephemeral instance for which a heartbeat counts, by the rules of Nacos 2.x.
+    /// Returns the ephemeral instance for which a heartbeat counts: the one with this key, or else one in another cluster.
     pub(crate) fn heartbeat_target(
         &self,
         rules: &RequestRules,

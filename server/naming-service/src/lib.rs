@@ -1,22 +1,21 @@
-//! The naming service below every protocol. An adapter parses a request, calls the service, and renders the result.
+//! The naming service, which all protocols share. An adapter parses a request, calls this service, and renders the result.
 //!
-//! Every service has one owner among the members, which takes the writes to its instances (compat/spec/distro.md §5).
+//! # Terms
+//! - The **owner** of a service is the member that applies all writes to its ephemeral instances. Other members forward such writes
+//!   to it (compat/spec/distro.md §5). In a cluster of Nacos 2.x or 3.x, each client address has an owner instead.
+//! - A **record** is an instance as its client has registered it.
+//! - An **override** is an operator's change to the weight, `enabled` or metadata at an address. It is stored apart from the record.
+//! - A method whose name ends in `_here` applies a write on this node, without looking for the owner.
 //!
 //! # Layout
-//! - `route`: where a write is applied; [`write`](mod@write): writes that go there, for adapters that have parsed their request
-//! - [`rules`]: whether a request follows Nacos 1.4 or 2.x; `validator`: what it may then register
-//! - `registrations`: the writes of gRPC, `/v2` and `/v3`
-//! - `memory_limit`: refuses the instances of clients when their memory is used up
-//! - `addresses`: which instance an HTTP client means
-//! - [`sessions`]: connections of clients, with their instances
-//! - [`overrides`]: an operator's changes to instances; `offline`: instances that stay offline until further notice
-//! - [`edits`]: changes of single fields, in the record or as such a layer
-//! - [`services`]: writes to services and their clusters
-//! - `cleaner`: ends empty services, and the changes of instances that have gone
-//! - [`permitted`]: what a user may read and change; [`audited`]: names in the audit log
-//! - `here`: the same writes at the owner
-//! - [`forward`]: what this node does after a write went to another member
-//! - [`v1`]: how a write travels to another member
+//! | subject | modules |
+//! |---|---|
+//! | validating requests | [`rules`], `validator`, `memory_limit`, [`permitted`] |
+//! | finding the owner, and forwarding to it | `route`, [`forward`], [`v1`] |
+//! | writing instances | [`write`](mod@write), `registrations`, `local_writes`, `http_client_identity` |
+//! | the instances of gRPC connections | [`sessions`] |
+//! | changes by operators | [`edits`], [`overrides`], `offline`, [`services`], [`audited`] |
+//! | removing what has outlived its instances | `cleaner` |
 
 pub mod audited;
 mod cleaner;
@@ -50,12 +49,13 @@ use tandem_naming::registry::Registry;
 use tandem_naming::write::consistency::{Consistency, Group, LocalReplica, Overriding};
 use tandem_settings::{NamingSettings, Settings};
 
-/// How long a write may wait while this node loads the lists of its peers. If it were applied to the empty list, the
-/// other members would keep only that instance, and a deregistration would be undone. Official nodes do not listen yet at
-/// that time. A forwarding member waits for two seconds.
+/// How long a write waits while this node loads the instances of the other members. A forwarding member gives up after 2 s.
+///
+/// The write cannot be applied earlier. The other members would keep only its instance, and the loading would undo a
+/// deregistration. A Nacos node does not even listen during that time.
 const LOADING_MAX: Duration = Duration::from_millis(1500);
 
-/// The parts of a node that the service works with.
+/// The components of a node that the naming service uses.
 #[derive(Debug)]
 pub struct NamingDependencies {
     /// Services and instances.
@@ -70,7 +70,7 @@ pub struct NamingDependencies {
     pub status: Arc<Status>,
 }
 
-/// Takes writes to instances.
+/// Validates, routes and applies the writes to services and instances.
 #[derive(Debug)]
 pub struct NamingService {
     parts: NamingDependencies,
@@ -82,42 +82,41 @@ pub struct NamingService {
     growth_max: usize,
     /// Maximum bytes of all instances.
     instance_bytes_max: usize,
+    /// This node's replica of the Raft log, once the node has opened it.
     group: OnceLock<Arc<dyn LocalReplica>>,
+    /// Writes overrides through Raft, once the node has opened its log.
     overriding: OnceLock<Arc<dyn Overriding>>,
 }
 
 impl NamingService {
     /// Creates the service of a node with these settings.
     pub fn new(settings: &Settings, parts: NamingDependencies) -> Self {
-        let (is_standalone, context_path) = (settings.standalone, settings.context_path.clone());
-        let compat = settings.compat.clone();
-        let instance_bytes_max = settings.limits.instance_bytes;
-        let (growth_max, settings) = (settings.limits.client_body_bytes, settings.naming.clone());
         NamingService {
             parts,
-            is_standalone,
-            context_path,
-            settings,
-            compat,
-            growth_max,
-            instance_bytes_max,
+            is_standalone: settings.standalone,
+            context_path: settings.context_path.clone(),
+            settings: settings.naming.clone(),
+            compat: settings.compat.clone(),
+            growth_max: settings.limits.client_body_bytes,
+            instance_bytes_max: settings.limits.instance_bytes,
             group: OnceLock::new(),
             overriding: OnceLock::new(),
         }
     }
 
-    /// Lets forwarded persistent writes wait for this replica from now on. Only the first call counts.
+    /// Sets the local replica of the Raft log. A forwarded persistent write returns only when that replica has applied it. Only the
+    /// first call has an effect.
     pub fn wait_for(&self, replica: Arc<dyn LocalReplica>) {
         self.group.get_or_init(|| replica);
     }
 
-    /// Passes persistent writes to this group from now on. Only the first call counts.
+    /// Sets the Raft group that commits persistent writes. Only the first call has an effect.
     pub fn write_through(&self, group: Arc<impl Group + Overriding + 'static>) {
         self.parts.consistency.join(Arc::clone(&group) as _);
         self.overriding.get_or_init(|| group);
     }
 
-    /// Reads services and instances.
+    /// Returns the interface for reading services and instances.
     pub fn read(&self) -> Reader<'_> {
         Reader::new(&self.parts.registry)
     }
@@ -130,7 +129,7 @@ impl NamingService {
         self.parts.consistency.switch(entry, value).await
     }
 
-    /// Waits a moment until this node has the lists of its peers. Returns false if it still loads them.
+    /// Waits briefly until this node has loaded the instances of the other members. Returns false if it is still loading.
     pub async fn wait_started(&self) -> bool {
         self.parts.status.wait_started(LOADING_MAX).await
     }

@@ -1,4 +1,7 @@
-//! Applies writes at this node without a check of ownership. The Raft group commits persistent writes first.
+//! Applies writes to instances on this node. The caller has already decided that no other member owns them.
+//!
+//! An ephemeral write changes the registry at once. A persistent write is committed by the Raft group first, and is recorded in
+//! the audit log.
 
 use std::sync::Arc;
 
@@ -30,12 +33,14 @@ impl NamingService {
             instances::register(registry, consistency, id, instance.clone())
         };
         let write = async {
-            match instance.is_numbered() {
-                true => consistency.write_persistent(registry, id, Subject::Instances, register).await,
-                false => consistency.write_instance(registry, id, &instance.key(), &register).await,
+            // An instance whose id is the next free number depends on all instances of the service.
+            if instance.is_numbered() {
+                consistency.write_persistent(registry, id, Subject::Instances, register).await
+            } else {
+                consistency.write_instance(registry, id, &instance.key(), &register).await
             }
         };
-        // Boxed, so that ephemeral registrations need no room for it.
+        // This future is boxed, so that the future of an ephemeral registration stays small.
         Box::pin(audit::change(INSTANCE_REGISTER, audited::instance(id, &instance.key()), write)).await
     }
 
@@ -55,9 +60,12 @@ impl NamingService {
 
     /// Notes a heartbeat. Returns `None` for an unknown instance.
     pub fn beat_here(&self, id: &ServiceId, key: &InstanceKey) -> Option<BeatAnswer> {
-        let refresh = |key: &InstanceKey| beat::refresh(&self.parts.registry, id, key, now_ms());
         let rules = self.rules();
-        if rules.knows_clients_by_address() { refresh(&self.heartbeat_target(&rules, id, key)?) } else { refresh(key) }
+        if rules.knows_clients_by_address() {
+            let target = self.heartbeat_target(&rules, id, key)?;
+            return beat::refresh(&self.parts.registry, id, &target, now_ms());
+        }
+        beat::refresh(&self.parts.registry, id, key, now_ms())
     }
 
     /// Sets the health of an instance by hand.
@@ -79,16 +87,19 @@ impl NamingService {
         for other in &others {
             self.remove_here(&rules, id, other, ephemeral).await?;
         }
-        // Nacos 1.4 creates the named cluster, and refuses an invalid name.
-        let may_exist = || match others.is_empty() {
-            true => validate::cluster_name_syntax(&key.cluster).is_ok(),
-            false => self.is_registered(id, key),
-        };
-        if rules.knows_clients_by_address() && !may_exist() {
-            Ok(())
-        } else {
-            self.remove_here(&rules, id, key, ephemeral).await
+        // By the rules of Nacos 1.4, a deregistration creates the cluster that it names, and fails for an invalid name. By those of
+        // 2.x, the cluster does not matter, so neither must happen.
+        if rules.knows_clients_by_address() {
+            let may_exist = if others.is_empty() {
+                validate::cluster_name_syntax(&key.cluster).is_ok()
+            } else {
+                self.is_registered(id, key)
+            };
+            if !may_exist {
+                return Ok(());
+            }
         }
+        self.remove_here(&rules, id, key, ephemeral).await
     }
 
     /// Removes the instance with exactly this key.
@@ -103,15 +114,19 @@ impl NamingService {
         let deregister = |registry: &Registry, consistency: &Consistency| {
             instances::deregister(registry, consistency, id, key, ephemeral)
         };
-        let is_held =
-            |service: Arc<Service>| service.read().ephemeral.get(key).is_some_and(|it| it.connection().is_some());
-        match ephemeral {
-            true if registry.get(id).is_some_and(is_held) && rules.is_2x() => Ok(()),
-            true => deregister(registry, consistency),
-            false => {
-                let write = consistency.write_instance(registry, id, key, &deregister);
-                Box::pin(audit::change(INSTANCE_DEREGISTER, audited::instance(id, key), write)).await
-            }
+        if !ephemeral {
+            let write = consistency.write_instance(registry, id, key, &deregister);
+            return Box::pin(audit::change(INSTANCE_DEREGISTER, audited::instance(id, key), write)).await;
         }
+        // By the rules of Nacos 2.x, only the gRPC connection that has registered an instance can remove it.
+        if self.belongs_to_connection(id, key) && rules.is_2x() {
+            return Ok(());
+        }
+        deregister(registry, consistency)
+    }
+
+    fn belongs_to_connection(&self, id: &ServiceId, key: &InstanceKey) -> bool {
+        let Some(service) = self.parts.registry.get(id) else { return false };
+        service.read().ephemeral.get(key).is_some_and(|record| record.connection().is_some())
     }
 }

@@ -24,7 +24,7 @@ use crate::NamingService;
 static REFUSED: Seldom = Seldom::every(Duration::from_secs(10));
 
 impl NamingService {
-    /// Admits registrations that replace the record at their address. All of them must have that address.
+    /// Checks the limit for registrations that replace the record at one address. All of them must have that address.
     pub(crate) fn admit_record(&self, id: &ServiceId, given: &[Instance]) -> Result<(), NamingError> {
         let bytes = memory::bytes_of(given);
         if self.fits(bytes, self.instance_bytes_max) {
@@ -34,7 +34,7 @@ impl NamingService {
         self.admit_growth(bytes.saturating_sub(replaced))
     }
 
-    /// Admits the instances of a connection in a service. They replace instances of `former_bytes`.
+    /// Checks the limit for the instances of one gRPC connection in a service. They replace instances that took `former_bytes`.
     pub(crate) fn admit_publication(
         &self,
         id: &ServiceId,
@@ -53,7 +53,7 @@ impl NamingService {
         Err(self.refusal())
     }
 
-    /// Admits an operator's changes at an address, with the metadata that they get.
+    /// Checks the limit for an operator's change at an address, which sets this metadata.
     pub(crate) fn admit_override(
         &self,
         id: &ServiceId,
@@ -68,12 +68,12 @@ impl NamingService {
         self.admit_growth(bytes.saturating_sub(former.unwrap_or(0)))
     }
 
-    /// Admits metadata that is added to `count` instances.
+    /// Checks the limit for metadata that is added to `count` instances.
     pub(crate) fn admit_added_metadata(&self, added: &Metadata, count: usize) -> Result<(), NamingError> {
         self.admit_growth(added.memory_bytes().saturating_mul(count))
     }
 
-    /// Admits a write that makes the instances grow by these bytes.
+    /// Checks the limit for a write that makes the instances grow by these bytes.
     pub(crate) fn admit_growth(&self, bytes: usize) -> Result<(), NamingError> {
         if self.fits(bytes, self.instance_bytes_max) { Ok(()) } else { Err(self.refusal()) }
     }
@@ -82,7 +82,7 @@ impl NamingService {
         growth == 0 || self.parts.registry.instance_bytes().saturating_add(growth) <= limit
     }
 
-    /// The bytes of the record with the address and the kind of an instance.
+    /// Returns the size of the registered instance that has the same address, and is ephemeral or persistent like this one.
     fn listed_bytes(&self, id: &ServiceId, instance: &Instance) -> usize {
         let Some(service) = self.parts.registry.get(id) else { return 0 };
         let state = service.read();
@@ -91,6 +91,7 @@ impl NamingService {
         records.find(|record| record.ephemeral == instance.ephemeral).map_or(0, Instance::memory_bytes)
     }
 
+    /// Returns the error for a refused write, and logs a warning.
     fn refusal(&self) -> NamingError {
         if REFUSED.is_due() {
             tracing::warn!(

@@ -1,7 +1,8 @@
-//! Instances that an operator takes offline until further notice, as the console does.
+//! Takes an instance offline until further notice, and puts it online again. The console uses this.
 //!
-//! `enabled=false` by the APIs ends soon after its instance, because stop hooks send it and the next pod may get the same address.
-//! An operator who takes a faulty instance out of service needs the opposite: it must stay out, however long its repair takes.
+//! An operator's change to an instance is stored as an *override* ([`crate::overrides`]). The override for `enabled=false` from the
+//! APIs is removed soon after its instance has gone, because stop hooks send it and the next pod may get the same address. An
+//! operator who takes a faulty instance out of service needs the opposite: it must stay out, however long its repair takes.
 
 use tandem_naming::model::{Field, InstanceKey, Override, OverrideRecord, ServiceId};
 
@@ -20,7 +21,7 @@ impl NamingService {
             return self.edit(id, key, InstanceEdit { enabled: Some(false), ..InstanceEdit::default() }).await;
         }
         self.require_started().await?;
-        self.change(id, std::slice::from_ref(key), &OverrideRecord::keep_offline).await
+        self.change_overrides(id, std::slice::from_ref(key), &OverrideRecord::keep_offline).await
     }
 
     /// Puts an instance online, or lets it be online when it registers again.
@@ -36,9 +37,9 @@ impl NamingService {
                 changes.set_enabled(true);
                 changes.leave_to_client(left);
             };
-            self.change(id, std::slice::from_ref(key), &change).await?;
+            self.change_overrides(id, std::slice::from_ref(key), &change).await?;
         }
-        // An empty layer would go on diverting the changes that `/v1` makes to the registration of a 1.x client.
+        // As long as an address has an override, even an empty one, changes by `/v1` go there instead of into the registration.
         if self.stored_override(id, key).is_some_and(|changes| !changes.has_effect()) {
             let is_empty = |address: &InstanceKey, changes: &Override| address == key && !changes.has_effect();
             self.writer()?.remove(id, &is_empty).await?;

@@ -1,6 +1,11 @@
-//! An operator's changes to instances: weight, `enabled` and metadata as a layer over what clients register
-//! ([`tandem_naming::model::Override`]). The Raft group keeps them, so they outlast connections, nodes and restarts.
-//! The `cleaner` ends them after their instance has gone, unless it stays offline (`offline`).
+//! Overrides: an operator's changes to the weight, `enabled` and metadata of the instance at an address.
+//!
+//! An override is stored apart from the client's registration, and is applied on top of it when the instance is shown. The Raft
+//! group stores it, so it outlasts connections and restarts. It is removed some time after its instance has gone, unless the
+//! operator has taken that instance offline until further notice.
+//!
+//! An override always stores a weight and `enabled`. It can mark either field as *left to the client*, which means that the
+//! registered value counts. Nacos members do not understand that mark, so it is used only if all members are Tandem nodes.
 
 use std::time::Duration;
 
@@ -31,33 +36,46 @@ pub struct OverridePatch {
 
 impl OverridePatch {
     fn apply(&self, changes: &mut OverrideRecord) {
-        self.metadata.iter().for_each(|metadata| changes.set_metadata(metadata));
-        self.weight.into_iter().for_each(|weight| changes.set_weight(weight));
-        self.enabled.into_iter().for_each(|enabled| changes.set_enabled(enabled));
+        if let Some(metadata) = &self.metadata {
+            changes.set_metadata(metadata);
+        }
+        if let Some(weight) = self.weight {
+            changes.set_weight(weight);
+        }
+        if let Some(enabled) = self.enabled {
+            changes.set_enabled(enabled);
+        }
     }
 }
 
+struct RegisteredValues {
+    weight: f64,
+    enabled: bool,
+}
+
 impl NamingService {
-    /// Whether a change by HTTP v1 belongs into the layer: the instance came by a later API, or has such changes. So does
-    /// a change at a free address of a service with later clients, such as that of a stop hook that comes too late.
+    /// Whether a change by HTTP v1 must be stored as an override, instead of replacing the registration.
+    ///
+    /// That is so if the address has an override already, or its instance was registered by the rules of Nacos 2.x. It is also so for
+    /// an address without an instance, in a service with such clients: a stop hook may send its change after the instance has left.
     pub fn uses_override(&self, id: &ServiceId, key: &InstanceKey) -> bool {
         let registry = &self.parts.registry;
-        let is_later = |state: &ServiceState| match state.record(key) {
+        let is_of_2x_client = |state: &ServiceState| match state.record(key) {
             Some(record) => record.origin.is_some(),
             None => state.had_later_client || state.all().any(|record| record.origin.is_some()),
         };
-        let is_later = registry.get(id).is_some_and(|service| is_later(&service.read()));
-        (is_later || registry.overrides(id).is_some_and(|all| all.contains_key(key))) && self.follows_2x_rules()
+        let has_2x_client = registry.get(id).is_some_and(|service| is_of_2x_client(&service.read()));
+        (has_2x_client || self.has_override(id, key)) && self.follows_2x_rules()
     }
 
-    /// Changes the named parts of the layer at an address, whether or not an instance is registered there.
+    /// Changes the named parts of the override at an address, whether or not an instance is registered there.
     ///
     /// # Errors
     /// When the weight is invalid, a member could not hold the change, or the Raft group does not commit it.
     pub async fn patch(&self, id: &ServiceId, key: &InstanceKey, patch: OverridePatch) -> Result<(), Rejection> {
         self.check_weight(patch.weight)?;
         self.admit_override(id, key, patch.metadata.as_ref())?;
-        self.change(id, std::slice::from_ref(key), &|changes| patch.apply(changes)).await
+        self.change_overrides(id, std::slice::from_ref(key), &|changes| patch.apply(changes)).await
     }
 
     /// As [`Self::patch`], for a registered instance. Putting it online, or back to the weight that it has
@@ -70,42 +88,43 @@ impl NamingService {
     ) -> Result<(), Rejection> {
         self.check_weight(patch.weight)?;
         self.admit_override(id, key, patch.metadata.as_ref())?;
-        let registered = self.registered_values(id, key);
-        let (weight, enabled) = registered.ok_or_else(|| NamingError::illegal("instance not found"))?;
+        let registered = self.registered_values(id, key).ok_or_else(|| NamingError::illegal("instance not found"))?;
         let mut handed_back = Vec::new();
         if self.can_leave_to_client() {
-            handed_back.extend((patch.weight == Some(weight)).then_some(Field::Weight));
-            handed_back.extend((enabled && patch.enabled == Some(true)).then_some(Field::Enabled));
+            if patch.weight == Some(registered.weight) {
+                handed_back.push(Field::Weight);
+            }
+            if registered.enabled && patch.enabled == Some(true) {
+                handed_back.push(Field::Enabled);
+            }
         }
         let change = |changes: &mut OverrideRecord| {
             patch.apply(changes);
             changes.leave_to_client(&handed_back);
         };
-        self.change(id, std::slice::from_ref(key), &change).await
+        self.change_overrides(id, std::slice::from_ref(key), &change).await
     }
 
-    /// Removes the layer at an address, so that the registration counts again.
+    /// Removes the override at an address, so that the registration counts again.
     ///
     /// # Errors
-    /// When a member could not hold a layer, or the Raft group does not commit the removal.
+    /// When a member could not hold an override, or the Raft group does not commit the removal.
     pub async fn remove_override(&self, id: &ServiceId, key: &InstanceKey) -> Result<(), Rejection> {
         let writer = self.writer()?;
         let empty = |_: &InstanceKey, changes: &mut OverrideRecord| {
             *changes = OverrideRecord::default();
-            if let Some(registered) = self.registered_values(id, key) {
-                (changes.weight, changes.enabled) = registered;
-            }
+            self.copy_registered_values(id, key, changes);
             changes.leave_to_client(&[Field::Weight, Field::Enabled]);
         };
         let removal = async {
-            // In a cluster of Nacos 2.x or 3.x, members write a removed layer again unless it was empty.
+            // In a cluster of Nacos 2.x or 3.x, members write a removed override again unless it was empty.
             writer.edit(id, std::slice::from_ref(key), &empty).await?;
             writer.remove(id, &|address: &InstanceKey, _: &Override| address == key).await
         };
         Ok(audit::change(audited::INSTANCE_UPDATE, audited::instance(id, key), removal).await?)
     }
 
-    /// Deregisters an instance, and removes the layer at its address. The next registration there starts afresh.
+    /// Deregisters an instance, and removes the override at its address. The next registration there starts afresh.
     ///
     /// # Errors
     /// As [`Self::deregister`] and [`Self::remove_override`].
@@ -117,7 +136,7 @@ impl NamingService {
         Ok(())
     }
 
-    /// How long a layer outlasts its instance, unless the instance stays offline.
+    /// How long an override outlasts its instance, unless the instance stays offline.
     pub fn overrides_outlast(&self) -> Duration {
         self.settings.overrides_outlast
     }
@@ -127,11 +146,24 @@ impl NamingService {
     }
 
     /// The weight and `enabled` that a client has registered.
-    fn registered_values(&self, id: &ServiceId, key: &InstanceKey) -> Option<(f64, bool)> {
-        self.parts.registry.get(id)?.read().record(key).map(|it| (it.weight, it.enabled))
+    fn registered_values(&self, id: &ServiceId, key: &InstanceKey) -> Option<RegisteredValues> {
+        let service = self.parts.registry.get(id)?;
+        service.read().record(key).map(|record| RegisteredValues { weight: record.weight, enabled: record.enabled })
     }
 
-    /// Whether all members can tell that a field is left to the client.
+    /// Gives an override the weight and `enabled` of the registered instance, if there is one.
+    fn copy_registered_values(&self, id: &ServiceId, key: &InstanceKey, changes: &mut OverrideRecord) {
+        if let Some(registered) = self.registered_values(id, key) {
+            changes.weight = registered.weight;
+            changes.enabled = registered.enabled;
+        }
+    }
+
+    fn has_override(&self, id: &ServiceId, key: &InstanceKey) -> bool {
+        self.parts.registry.overrides(id).is_some_and(|overrides| overrides.contains_key(key))
+    }
+
+    /// Whether all members understand that a field of an override is left to the client.
     pub(crate) fn can_leave_to_client(&self) -> bool {
         self.parts.members.peers().iter().all(Member::is_supported_tandem)
     }
@@ -151,13 +183,13 @@ impl NamingService {
         let Some(service) = self.parts.registry.get(id) else { return Vec::new() };
         let state = service.read();
         let address = |record: &Instance| (record.key(), record.ephemeral);
-        match named.is_empty() {
-            true => state.all_shown().map(|shown| address(&shown)).collect(),
-            false => named.iter().filter_map(|key| state.record(key)).map(address).collect(),
+        if named.is_empty() {
+            return state.all_shown().map(|shown| address(&shown)).collect();
         }
+        named.iter().filter_map(|key| state.record(key)).map(address).collect()
     }
 
-    /// Adds metadata to the layer at these addresses, or removes its keys there. Returns the official names of the
+    /// Adds metadata to the override at these addresses, or removes its keys there. Returns the official names of the
     /// instances.
     ///
     /// # Errors
@@ -169,8 +201,8 @@ impl NamingService {
         given: &Metadata,
         action: Action,
     ) -> Result<Vec<String>, Rejection> {
-        let (bytes, count) =
-            (given.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>(), addresses.len());
+        let bytes: usize = given.iter().map(|(name, value)| name.len() + value.len()).sum();
+        let count = addresses.len();
         if bytes.saturating_mul(count) > BATCH_BYTES_MAX {
             let message = format!("{bytes} bytes of metadata for {count} instances are too much for one request");
             return Err(NamingError::illegal(message).into());
@@ -183,15 +215,16 @@ impl NamingService {
             Action::Remove => metadata.remove(given),
         };
         if count > 0 {
-            self.change(id, &addresses.iter().map(|(key, _)| key.clone()).collect::<Vec<_>>(), &edit).await?;
+            self.change_overrides(id, &addresses.iter().map(|(key, _)| key.clone()).collect::<Vec<_>>(), &edit).await?;
         }
         let kind = |is_ephemeral| if is_ephemeral { "ephemeral" } else { "persist" };
         Ok(addresses.iter().map(|(key, is_ephemeral)| format!("{}:{}", key.datum_key(), kind(*is_ephemeral))).collect())
     }
 
-    /// Weight and `enabled` stay the client's until an operator names them. While a member cannot tell that, they keep their
-    /// present values.
-    pub(crate) async fn change(
+    /// Applies a change to the override at each address, and records that in the audit log.
+    ///
+    /// A new override starts with the registered weight and `enabled`. If all members support it, both are left to the client.
+    pub(crate) async fn change_overrides(
         &self,
         id: &ServiceId,
         addresses: &[InstanceKey],
@@ -199,9 +232,8 @@ impl NamingService {
     ) -> Result<(), Rejection> {
         let left: &[Field] = if self.can_leave_to_client() { &[Field::Weight, Field::Enabled] } else { &[] };
         let change = |key: &InstanceKey, changes: &mut OverrideRecord| {
-            if !self.parts.registry.overrides(id).is_some_and(|all| all.contains_key(key)) {
-                (changes.weight, changes.enabled) =
-                    self.registered_values(id, key).unwrap_or((changes.weight, changes.enabled));
+            if !self.has_override(id, key) {
+                self.copy_registered_values(id, key, changes);
                 changes.leave_to_client(left);
             }
             change(changes);
@@ -210,6 +242,7 @@ impl NamingService {
         Ok(audit::change(audited::INSTANCE_UPDATE, audited::instances(id, addresses), edit).await?)
     }
 
+    /// Returns the Raft group that stores overrides. Fails while the cluster has a Nacos 1.4 member.
     pub(crate) fn writer(&self) -> Result<&dyn Overriding, Rejection> {
         self.rules()
             .require_2x("it cannot store a change separately from the registration; change the instance through /v1")?;
@@ -223,10 +256,11 @@ impl NamingService {
         key: &InstanceKey,
         healthy: bool,
     ) -> Result<(), NamingError> {
-        let lasts = |state: &ServiceState| state.persistent.contains_key(key) && state.is_unchecked(key);
-        match self.overriding.get().filter(|_| self.parts.registry.get(id).is_some_and(|it| lasts(&it.read()))) {
-            Some(group) => group.keep_health(id, key, healthy).await,
-            None => Ok(()),
-        }
+        let Some(group) = self.overriding.get() else { return Ok(()) };
+        let must_be_stored = self.parts.registry.get(id).is_some_and(|service| {
+            let state = service.read();
+            state.persistent.contains_key(key) && state.is_unchecked(key)
+        });
+        if must_be_stored { group.keep_health(id, key, healthy).await } else { Ok(()) }
     }
 }

@@ -1,5 +1,7 @@
-//! What a user may do with services. A permission is checked on the id that is read or written, and lists are filtered
-//! before they are counted and paged. Without a user, everything is permitted.
+//! Checks a user's permissions for services. Every function takes `None` as the user when authentication is disabled, and then
+//! permits everything.
+//!
+//! A permission is checked on the id that is really read or written. A list is filtered before it is counted and split into pages.
 
 use std::sync::Arc;
 
@@ -12,7 +14,7 @@ use tandem_naming::read::selection::{Selected, Selection, retain};
 
 use super::NamingService;
 
-/// The name that permissions must cover.
+/// Returns the resource name that a permission for this service must cover.
 pub fn resource_of(id: &ServiceId) -> String {
     resource::of_service(&id.namespace, group_of(&id.name), name_of(&id.name))
 }
@@ -27,7 +29,10 @@ pub fn may_read(user: Option<&User>, id: &ServiceId) -> bool {
 /// # Errors
 /// [`Denied::NotAllowed`].
 pub fn checked(user: Option<&User>, id: ServiceId, action: Action) -> Result<ServiceId, Denied> {
-    user.map_or(Ok(()), |user| user.check(&resource_of(&id), action)).map(|()| id)
+    if let Some(user) = user {
+        user.check(&resource_of(&id), action)?;
+    }
+    Ok(id)
 }
 
 impl NamingService {
@@ -36,9 +41,10 @@ impl NamingService {
     /// # Errors
     /// If the user has no permission to read any service there.
     pub fn readable(&self, user: Option<&User>, namespace: &str) -> Result<Option<Vec<Arc<Service>>>, Denied> {
-        let (user, mut services) = (limited(user, namespace)?, self.parts.registry.namespace(namespace));
-        services.iter_mut().for_each(|services| services.retain(|service| may_read(user, service.id())));
-        Ok(services)
+        let user = user_to_filter_by(user, namespace)?;
+        let Some(mut services) = self.parts.registry.namespace(namespace) else { return Ok(None) };
+        services.retain(|service| may_read(user, service.id()));
+        Ok(Some(services))
     }
 
     /// The services of a list that a search finds and a user may read. `None` if the namespace has no service.
@@ -51,20 +57,26 @@ impl NamingService {
         selection: &Selection,
         search: Option<&Search>,
     ) -> Result<Option<Selected>, Denied> {
-        let user = limited(user, &selection.namespace)?;
+        let user = user_to_filter_by(user, &selection.namespace)?;
         let services = self.parts.registry.select(selection, search);
         Ok(services.map(|all| if user.is_some() { retain(&all, |it| may_read(user, it.id())) } else { all }))
     }
 
-    /// Whether [`NamingService::listed`] need not look at every service.
+    /// Whether [`NamingService::listed`] is cheap, because the selection is cached and needs no filtering.
     pub fn can_list_from_cache(&self, user: Option<&User>, selection: &Selection) -> bool {
         user.is_none_or(|user| user.may_all(ResourceKind::Service, &selection.namespace, Action::Read))
             && self.parts.registry.keeps(selection)
     }
 }
 
-/// The user, unless it may read all services of the namespace.
-fn limited<'a>(user: Option<&'a User>, namespace: &str) -> Result<Option<&'a User>, Denied> {
-    let user = user.filter(|user| !user.may_all(ResourceKind::Service, namespace, Action::Read));
-    user.map(|user| user.check_some(ResourceKind::Service, Some(namespace), Action::Read).map(|()| user)).transpose()
+/// Returns the user whose permissions must filter a list of the namespace, or `None` if every service may be shown.
+///
+/// Fails if the user may not read any service there.
+fn user_to_filter_by<'a>(user: Option<&'a User>, namespace: &str) -> Result<Option<&'a User>, Denied> {
+    let Some(user) = user else { return Ok(None) };
+    if user.may_all(ResourceKind::Service, namespace, Action::Read) {
+        return Ok(None);
+    }
+    user.check_some(ResourceKind::Service, Some(namespace), Action::Read)?;
+    Ok(Some(user))
 }

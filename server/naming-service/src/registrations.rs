@@ -1,5 +1,8 @@
-//! Takes the writes of gRPC, `/v2` and `/v3` to the owner of their service. While a member follows the rules of Nacos 1.4,
-//! they become the writes of [`crate::write`].
+//! Registers and deregisters instances by the rules of Nacos 2.x, for gRPC, `/v2` and `/v3`.
+//!
+//! A write is applied by the member that owns its service or its address. Tandem nodes forward it to each other as a *typed write*,
+//! which keeps details that HTTP v1 cannot express, such as the gRPC connection of an instance. If the owner does not support that,
+//! or the cluster has a Nacos 1.4 member, the write becomes a plain one of [`crate::write`].
 
 use std::sync::Arc;
 
@@ -23,6 +26,9 @@ use crate::v1::QUERY_BYTES_MAX;
 use crate::validator::checked;
 use crate::{NamingDependencies, NamingService};
 
+/// A generous estimate of the encoded size of an instance without its metadata.
+const FIELD_BYTES: usize = 256;
+
 impl NamingService {
     /// Replaces what one client has at one address by instances that have passed [`Self::check_registration`].
     ///
@@ -30,30 +36,42 @@ impl NamingService {
     /// As [`Self::register`].
     pub async fn register_all(&self, id: &ServiceId, given: &[Instance]) -> Result<(), NamingError> {
         let Some(last) = given.last() else { return Ok(()) };
-        let NamingDependencies { registry, consistency, .. } = &self.parts;
         self.require_started().await?;
-        // The session of a connection has admitted its instances.
+        // The session of a gRPC connection has checked the memory limit already.
         if last.connection().is_none() {
             self.admit_record(id, given)?;
         }
         let rules = self.rules();
-        match self.route(&rules, id, last, last.ephemeral) {
-            owner if !self.accepts_typed_writes(&rules, owner.as_deref()) => {
-                self.register(id, checked(id, last.clone(), last.ephemeral)?).await
-            }
-            Some(_) => self.apply_at_owner(&rules, id, Action::Register(given.to_vec())).await,
-            None if last.ephemeral => self.register_ephemeral_here(&rules, id, given),
-            None => {
-                let write = |to: &Registry, by: &Consistency| registrations::register(to, by, id, given);
-                let key = last.key();
-                let write = consistency.write_instance(registry, id, &key, &write);
-                Box::pin(audit::change(INSTANCE_REGISTER, audited::instance(id, &key), write)).await?;
-                for former in self.in_other_clusters(&rules, id, &key, false) {
-                    self.remove_here(&rules, id, &former, false).await?;
-                }
-                Ok(())
-            }
+        let owner = self.route(&rules, id, last, last.ephemeral);
+        if !self.accepts_typed_writes(&rules, owner.as_deref()) {
+            return self.register(id, checked(id, last.clone(), last.ephemeral)?).await;
         }
+        if owner.is_some() {
+            return self.apply_at_owner(&rules, id, Action::Register(given.to_vec())).await;
+        }
+        if last.ephemeral {
+            return self.register_ephemeral_here(&rules, id, given);
+        }
+        // This future is boxed, so that the future of an ephemeral registration stays small.
+        Box::pin(self.register_persistent_here(&rules, id, last.key(), given)).await
+    }
+
+    async fn register_persistent_here(
+        &self,
+        rules: &RequestRules,
+        id: &ServiceId,
+        key: InstanceKey,
+        given: &[Instance],
+    ) -> Result<(), NamingError> {
+        let register =
+            |registry: &Registry, consistency: &Consistency| registrations::register(registry, consistency, id, given);
+        let write = self.parts.consistency.write_instance(&self.parts.registry, id, &key, &register);
+        audit::change(INSTANCE_REGISTER, audited::instance(id, &key), write).await?;
+        // A registration in another cluster moves the instance.
+        for previous in self.in_other_clusters(rules, id, &key, false) {
+            self.remove_here(rules, id, &previous, false).await?;
+        }
+        Ok(())
     }
 
     fn register_ephemeral_here(
@@ -64,12 +82,19 @@ impl NamingService {
     ) -> Result<(), NamingError> {
         let NamingDependencies { registry, consistency, .. } = &self.parts;
         registrations::register(registry, consistency, id, given)?;
-        let of_http = given.first().filter(|it| it.connection().is_none());
-        let mut former = of_http.into_iter().flat_map(|it| self.in_other_clusters(rules, id, &it.key(), true));
-        former.try_for_each(|key| instances::deregister(registry, consistency, id, &key, true))
+        // An HTTP client's registration in another cluster moves its instance.
+        if let Some(first) = given.first()
+            && first.connection().is_none()
+        {
+            for previous in self.in_other_clusters(rules, id, &first.key(), true) {
+                instances::deregister(registry, consistency, id, &previous, true)?;
+            }
+        }
+        Ok(())
     }
 
-    /// Takes a heartbeat. If the instance is unknown, a heartbeat that `is_full` registers it, and another returns `None`.
+    /// Handles a heartbeat. A full heartbeat carries the whole instance, and registers it if it is unknown. Any other heartbeat of
+    /// an unknown instance returns `None`.
     ///
     /// # Errors
     /// As [`Self::check_registration`] and [`Self::register`].
@@ -86,13 +111,14 @@ impl NamingService {
         if at_once.is_some() {
             return Ok(at_once);
         }
-        // Boxed, so that other heartbeats need no room for it.
+        // This future is boxed, so that the future of an ordinary heartbeat stays small.
         Box::pin(async {
             match self.beat_at_owner(id, &Instance { ephemeral: true, ..given.clone() }).await? {
                 None if is_full => {
                     let instance = self.check_heartbeat_registration(id, given)?;
                     let answer = BeatAnswer::of(&instance);
-                    Ok(self.register_all(id, &[instance]).await.map(|()| Some(answer))?)
+                    self.register_all(id, &[instance]).await?;
+                    Ok(Some(answer))
                 }
                 known => Ok(known),
             }
@@ -100,13 +126,15 @@ impl NamingService {
         .await
     }
 
-    /// Removes what the connection of `given` has at its address ([`registrations::deregister`]).
+    /// Removes the registrations that the gRPC connection of `given` has at its address. `is_asking` says that the client has
+    /// requested this, and has not merely lost its connection.
     ///
     /// # Errors
     /// As [`Self::register`].
     pub(crate) async fn withdraw(&self, id: &ServiceId, given: &Instance, is_asking: bool) -> Result<(), NamingError> {
         self.require_started().await?;
-        let (rules, owner) = (self.rules(), self.other_owner(&id.name));
+        let rules = self.rules();
+        let owner = self.other_owner(&id.name);
         let Some(connection) = given.connection().filter(|_| self.accepts_typed_writes(&rules, owner.as_deref()))
         else {
             return self.deregister(id, given).await;
@@ -121,7 +149,8 @@ impl NamingService {
     /// As [`Self::register`], when the cluster has a check, and when the owner follows the rules of Nacos 1.4.
     pub async fn set_health(&self, id: &ServiceId, key: InstanceKey, healthy: bool) -> Result<(), Rejection> {
         self.require_started().await?;
-        let (rules, owner) = (self.rules(), self.other_owner(&id.name));
+        let rules = self.rules();
+        let owner = self.other_owner(&id.name);
         if owner.as_ref().is_some_and(|owner| !self.parts.members.streams_with(owner)) {
             rules.require_2x("set the health through /v1/ns/health/instance")?;
         }
@@ -132,7 +161,8 @@ impl NamingService {
     /// Whether a heartbeat is enough for these registrations of a connection. Otherwise they must be repeated: the record
     /// lacks them or their origin, or other connections share the address.
     pub fn is_settled(&self, id: &ServiceId, given: &[Instance]) -> bool {
-        let (Some(first), Some(service)) = (given.first(), self.parts.registry.get(id)) else { return true };
+        let Some(first) = given.first() else { return true };
+        let Some(service) = self.parts.registry.get(id) else { return true };
         let is_complete = |record: &Instance| {
             record.connection().is_some()
                 && record.twins().iter().all(|twin| twin.connection() == record.connection())
@@ -150,10 +180,12 @@ impl NamingService {
         self.apply_here(&self.rules(), &ServiceId::new(typed.namespace, typed.name), typed.action)
     }
 
+    /// Whether a write can go to this owner as a typed write. `None` stands for this node.
     fn accepts_typed_writes(&self, rules: &RequestRules, owner: Option<&str>) -> bool {
         rules.is_2x() && owner.is_none_or(|owner| self.parts.members.is_known_to_have_later_rules(owner))
     }
 
+    /// Forwards a typed write to its owner, or applies it if this node is the owner.
     async fn apply_at_owner(&self, rules: &RequestRules, id: &ServiceId, action: Action) -> Result<(), NamingError> {
         let effect = || {
             let removed = if let Action::Deregister { key, .. } = &action { Some(key.clone()) } else { None };
@@ -183,18 +215,20 @@ impl NamingService {
     async fn send_typed(&self, owner: SmolStr, id: &ServiceId, action: &Action) -> Result<(u16, Bytes), PeerError> {
         // The owner of an address may be an official node, and applies the rules of Nacos 2.x to `/v1`.
         if let Action::Register(given) = action
-            && let Some(last) = given.last().filter(|_| self.parts.members.owns_by_address())
+            && let Some(last) = given.last()
+            && self.parts.members.owns_by_address()
         {
             return Box::pin(self.send(&owner, Kind::Register, id, last)).await;
         }
         let is_small = match action {
             Action::Register(given) => {
-                given.iter().map(|one| 256 + one.metadata_bytes()).sum::<usize>() < QUERY_BYTES_MAX
+                given.iter().map(|one| FIELD_BYTES + one.metadata_bytes()).sum::<usize>() < QUERY_BYTES_MAX
             }
             Action::Deregister { .. } | Action::Health { .. } => true,
         };
         let typed = || Typed { namespace: id.namespace.clone(), name: Arc::clone(&id.name), action: action.clone() };
-        let (write, distro) = (|| Write { typed: Some(Box::new(typed())), ..Write::default() }, &self.parts.distro);
+        let write = || Write { typed: Some(Box::new(typed())), ..Write::default() };
+        let distro = &self.parts.distro;
         // Large writes are rare, and a full batch of them would be too large for the owner.
         let batched = if is_small { distro.forward_write(&owner, write()).await } else { None };
         let (status, body) = match batched {

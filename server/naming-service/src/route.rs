@@ -1,9 +1,10 @@
-//! Where the write of an instance is applied.
+//! Decides which member applies a write to an instance. The *ring* of healthy members assigns an *owner* to each service. In a
+//! cluster of Nacos 2.x or 3.x, it assigns an owner to each client address instead.
 //!
-//! | the instance | the members | the write goes to |
+//! | the instance is | and | so the write goes to |
 //! |---|---|---|
-//! | persistent | all follow the rules of Nacos 2.x | the Raft group, from this node |
-//! | ephemeral | [own by address](tandem_cluster::members::Members::owns_by_address) | the owner of its address |
+//! | persistent | no member is Nacos 1.4 | the Raft group, from this node |
+//! | ephemeral | addresses have owners | the owner of its address |
 //! | any other | | the owner of its service |
 
 use bytes::Bytes;
@@ -17,7 +18,7 @@ use crate::forward::{Forwarded, MISDIRECTED_STATUS, OwnerSearch, WriteEffect};
 use crate::rules::RequestRules;
 
 impl NamingService {
-    /// Follows the table of this module. `None` stands for this node.
+    /// Returns the member that must apply a write, or `None` if that is this node.
     pub(crate) fn route(
         &self,
         rules: &RequestRules,
@@ -25,11 +26,13 @@ impl NamingService {
         instance: &Instance,
         is_ephemeral: bool,
     ) -> Option<SmolStr> {
-        match is_ephemeral {
-            false if rules.is_2x() => None,
-            true if self.parts.members.owns_by_address() => self.other_owner_of_address(&instance.ip, instance.port),
-            _ => self.other_owner(&id.name),
+        if !is_ephemeral && rules.is_2x() {
+            return None;
         }
+        if is_ephemeral && self.parts.members.owns_by_address() {
+            return self.other_owner_of_address(&instance.ip, instance.port);
+        }
+        self.other_owner(&id.name)
     }
 
     /// Whether this node owns the service with this grouped name. While addresses have owners, every node owns every service.
@@ -47,14 +50,17 @@ impl NamingService {
         if self.owns(name) { None } else { self.owner(name) }
     }
 
-    /// The other member that takes the ephemeral writes of the HTTP client at this address, while addresses have owners.
+    /// Returns the owner of an HTTP client's address. Returns `None` if that is this node, or if addresses have no owners.
     pub fn other_owner_of_address(&self, ip: &str, port: i32) -> Option<SmolStr> {
-        let members = Some(&self.parts.members).filter(|members| members.owns_by_address())?;
+        let members = &self.parts.members;
+        if !members.owns_by_address() {
+            return None;
+        }
         members.owner(&format!("{ip}:{port}")).filter(|owner| owner != members.self_address()).map(SmolStr::from)
     }
 
-    /// Sends a write to the member that `route` names, until that is its owner. Returns status and body of the response, or
-    /// `None` if this node must apply the write.
+    /// Forwards a write with `send` to the member that `route` returns. If that member turns out not to be the owner, it asks `route`
+    /// again and retries. Returns the status and the body of the response, or `None` if this node must apply the write.
     pub async fn search_owner<F: Future<Output = Result<(u16, Bytes), PeerError>>>(
         &self,
         route: impl Fn() -> Option<SmolStr>,
@@ -74,7 +80,7 @@ impl NamingService {
     }
 }
 
-/// The body of an owner's success.
+/// Turns the error status of a forwarded write into an error. `None`, for a write that was not forwarded, is passed on.
 pub(crate) fn success_body(response: Option<(u16, Bytes)>) -> Result<Option<Bytes>, NamingError> {
     match response {
         None => Ok(None),

@@ -1,5 +1,7 @@
-//! The rules of a request. Those of Nacos 2.x hold for gRPC, `/v2` and `/v3` (compat/spec/grpc.md §4). Which of the two
-//! columns holds for `/v1` depends on [`tandem_common::compat`], which may also narrow the alphabets.
+//! Decides whether a request follows the rules of Nacos 1.4 or those of Nacos 2.x (compat/spec/grpc.md §4).
+//!
+//! Requests by gRPC, `/v2` and `/v3` follow the rules of 2.x. For `/v1`, the rules depend on the version that the node emulates
+//! ([`tandem_common::compat`]). That version may also allow fewer characters in names.
 //!
 //! | | Nacos 1.4 | Nacos 2.x |
 //! |---|---|---|
@@ -9,11 +11,11 @@
 //! | id | made by the server | the client's, if it has one |
 //! | health of an ephemeral instance | by its heartbeats | as its connection says |
 //! | kinds of instances in a service | both | ephemeral or persistent |
-//! | an operator's change | replaces the record | [a layer over it](crate::overrides) |
+//! | an operator's change | replaces the record | [is stored as an override](crate::overrides) |
 //! | registrations at one address | one | [one for each client](tandem_naming::write::registrations) |
 //!
-//! Official 1.4 members cannot hold the right column. While the cluster has one, the left column
-//! applies, and a request that it would reject names that member.
+//! A Nacos 1.4 member cannot store instances by the rules of 2.x. While the cluster has such a member, all requests follow the
+//! rules of 1.4. If only those rules reject a request, the error names that member.
 
 use tandem_common::compat::Behaviour;
 use tandem_java as java;
@@ -32,13 +34,13 @@ pub enum Rejection {
     /// A parameter is outside its alphabet or its limit.
     #[error("{0}")]
     Parameter(String),
-    /// The instance contradicts itself.
+    /// The fields of the instance contradict each other.
     #[error("{0}")]
     Instance(String),
-    /// The service has instances of the other kind.
+    /// The instance is ephemeral and the service has persistent instances, or the reverse.
     #[error("errCode: 400, errMsg: {0} ")]
     Kind(String),
-    /// A member could not hold the result.
+    /// A Nacos 1.4 member of the cluster could not store the result.
     #[error("{0}")]
     MixedCluster(String),
     /// The write itself failed.
@@ -46,21 +48,22 @@ pub enum Rejection {
     Failed(#[from] NamingError),
 }
 
-/// The namespace that a client means by a text.
+/// Returns the namespace that a request names. A blank text means the default namespace.
 pub fn namespace(text: &str) -> &str {
     if java::is_blank(text) { "public" } else { java::trim(text) }
 }
 
-/// The group that a client means by a text.
+/// Returns the group that a request names. A blank text means the default group.
 pub fn group(text: &str) -> &str {
     if java::is_blank(text) { "DEFAULT_GROUP" } else { java::trim(text) }
 }
 
-/// What the members and this node's settings allow. A write takes it once, so that all its steps follow the same column.
+/// The rules for one request. A write determines them once, so that all its steps agree even if the members change meanwhile.
 #[derive(Debug)]
 pub(crate) struct RequestRules {
-    /// A member that can hold instances only by the rules of Nacos 1.4.
+    /// The address of a member that supports only the rules of Nacos 1.4, if there is one.
     member_of_v1: Option<String>,
+    /// Whether the emulated version identifies an HTTP client by its address and port alone.
     responds_by_address: bool,
 }
 
@@ -70,10 +73,10 @@ impl RequestRules {
         self.member_of_v1.is_none()
     }
 
-    /// Rejects `what` unless they do.
-    pub(crate) fn require_2x(&self, what: impl std::fmt::Display) -> Result<(), Rejection> {
+    /// Fails unless the rules of Nacos 2.x hold. `problem` says what the rules of 1.4 do not allow.
+    pub(crate) fn require_2x(&self, problem: impl std::fmt::Display) -> Result<(), Rejection> {
         let Some(member) = &self.member_of_v1 else { return Ok(()) };
-        Err(Rejection::MixedCluster(format!("the member {member} follows the rules of Nacos 1.4: {what}")))
+        Err(Rejection::MixedCluster(format!("the member {member} follows the rules of Nacos 1.4: {problem}")))
     }
 
     /// Whether an HTTP client is known by its address alone, whatever cluster it names.

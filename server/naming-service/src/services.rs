@@ -1,4 +1,7 @@
-//! Writes to services and their clusters. The Raft group commits them, and their conditions hold for its state.
+//! Creates, updates and deletes services, and updates their clusters.
+//!
+//! The Raft group commits these writes. A condition, such as "the service does not exist yet", is checked against the state of the
+//! Raft leader. The *kind* of a service says whether its instances are ephemeral or persistent.
 //!
 //! | | [`ServiceRules::V1`] | [`ServiceRules::Later`] |
 //! |---|---|---|
@@ -71,7 +74,7 @@ impl From<ServiceError> for NamingError {
     }
 }
 
-/// From Nacos 2.0 on, scripts send the check port 0 when no check uses it. A record cannot hold 0, so it gets the default.
+/// Replaces the check port 0, which cannot be stored, by the default. From Nacos 2.0 on, scripts send 0 when no check uses the port.
 ///
 /// # Errors
 /// When a check would use the port 0.
@@ -87,8 +90,8 @@ pub fn with_storable_port(cluster: Cluster) -> Result<Cluster, &'static str> {
 }
 
 impl NamingService {
-    /// The rules for a write that comes by no API: those of the version that this node stands in for, unless only the later
-    /// ones can hold the service.
+    /// Returns the rules for a write from the console. They are those of the emulated version, unless only the rules of Nacos 2.x
+    /// allow this service.
     pub fn rules_for(&self, id: &ServiceId) -> ServiceRules {
         let has_kind = self.parts.registry.get(id).is_some_and(|it| it.read().declared_ephemeral.is_some());
         let is_later = self.compat.has(Behaviour::LaterV1) || has_kind || validate::service(id).is_err();
@@ -113,8 +116,10 @@ impl NamingService {
             if rules == ServiceRules::V1 || is_ephemeral.is_none() {
                 services::create(registry, consistency, id, settings.clone())?;
             }
-            Ok(is_ephemeral
-                .map_or(Ok(()), |kind| services::declare(registry, consistency, id, settings.clone(), kind))?)
+            if let Some(is_ephemeral) = is_ephemeral {
+                services::declare(registry, consistency, id, settings.clone(), is_ephemeral)?;
+            }
+            Ok(())
         })
         .await
     }
@@ -179,10 +184,15 @@ impl NamingService {
             return Err(NamingError::Illegal(why.to_owned()));
         }
         let subject = format!("{} (cluster {name})", resource_of(id));
-        let write = |to: &Registry, by: &Consistency| {
-            let present = to.get(id).and_then(|service| Some(service.read().clusters.get(name)?.metadata.clone()));
-            let metadata = present.filter(|_| keeps_metadata).unwrap_or_else(|| cluster.metadata.clone());
-            Ok(clusters::update(to, by, id, name, Cluster { metadata, ..cluster.clone() })?)
+        let write = |registry: &Registry, consistency: &Consistency| {
+            let mut updated = cluster.clone();
+            if keeps_metadata
+                && let Some(service) = registry.get(id)
+                && let Some(present) = service.read().clusters.get(name)
+            {
+                updated.metadata.clone_from(&present.metadata);
+            }
+            Ok(clusters::update(registry, consistency, id, name, updated)?)
         };
         Ok(self.commit_audited(SERVICE_UPDATE, subject, id, write).await?)
     }
@@ -197,12 +207,14 @@ impl NamingService {
         audit::change(action, subject, self.commit(id, write)).await
     }
 
+    /// Runs a write on the state of the Raft group, and commits its changes.
     pub(crate) async fn commit(
         &self,
         id: &ServiceId,
         write: impl Fn(&Registry, &Consistency) -> Result<(), ServiceError> + Send + Sync,
     ) -> Result<(), ServiceError> {
-        // The group knows only `NamingError`, and may run the write several times. The last run counts.
+        // The Raft group passes on only a `NamingError`, and may run the write several times. So the error of the last run is kept
+        // here, and is returned if it is the one that the group reports.
         let last = Mutex::new(None);
         let noted = |registry: &Registry, consistency: &Consistency| {
             let result = write(registry, consistency);

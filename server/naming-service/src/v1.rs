@@ -1,5 +1,7 @@
-//! Sends a write to another member. Official members understand only HTTP v1, so the write travels as the parameters of
-//! that API: alone, or to a Tandem node in a batch ([`tandem_distro::forward_writes`]).
+//! Encodes a write to an instance, and sends it to the member that owns it.
+//!
+//! Nacos members understand only HTTP v1, so every write is encoded as the parameters of that API. A write to a Tandem node is
+//! usually sent in a batch with other writes ([`tandem_distro::forward_writes`]). Any other write is a request of its own.
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -32,10 +34,10 @@ pub(crate) const QUERY_BYTES_MAX: usize = 4096;
 /// Names and values of parameters.
 pub type Params = Vec<(SmolStr, SmolStr)>;
 
-/// A request that goes to another member alone.
+/// A write that is forwarded as an HTTP request of its own, and not in a batch.
 #[derive(Debug)]
 pub struct ForwardedRequest<'a> {
-    /// Method.
+    /// The HTTP method.
     pub method: Method,
     /// Path with the context path.
     pub path: &'a str,
@@ -43,7 +45,7 @@ pub struct ForwardedRequest<'a> {
     pub headers: HeaderMap,
     /// The parameters, as [`query`] writes them.
     pub query: String,
-    /// A body that is no form.
+    /// The body of the client's request, unless that was a form, whose fields are in `query`.
     pub body: Bytes,
 }
 
@@ -74,7 +76,10 @@ impl NamingService {
         owner: &str,
         write: impl FnOnce() -> Write,
     ) -> Option<Result<(u16, Bytes), PeerError>> {
-        let write = self.parts.distro.takes_batches(owner).then(write)?;
+        if !self.parts.distro.takes_batches(owner) {
+            return None;
+        }
+        let write = write();
         // Large requests are rare and need not wait for a batch.
         if write.params.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() >= QUERY_BYTES_MAX {
             return None;
@@ -127,10 +132,17 @@ impl NamingService {
         edit: &InstanceEdit,
     ) -> Result<(u16, Bytes), PeerError> {
         let mut params = address(id, key.clone());
-        params.extend(edit.weight.map(|weight| ("weight".into(), java::double_text(weight))));
-        params.extend(edit.enabled.map(|enabled| ("enabled".into(), enabled.to_smolstr())));
-        let metadata = edit.metadata.iter().flatten().filter_map(|metadata| serde_json::to_string(metadata).ok());
-        params.extend(metadata.map(|json| ("metadata".into(), json.into())));
+        if let Some(weight) = edit.weight {
+            params.push(("weight".into(), java::double_text(weight)));
+        }
+        if let Some(enabled) = edit.enabled {
+            params.push(("enabled".into(), enabled.to_smolstr()));
+        }
+        if let Some(Some(metadata)) = &edit.metadata
+            && let Ok(json) = serde_json::to_string(metadata)
+        {
+            params.push(("metadata".into(), json.into()));
+        }
         self.send_params(&owner, ("PATCH", INSTANCE), params).await
     }
 
@@ -147,7 +159,7 @@ impl NamingService {
             query: query(params.iter().map(|(name, value)| (name.as_str(), value.as_str()))),
             body: Bytes::new(),
         };
-        // Boxed, so that writes in a batch need no room for it.
+        // This future is boxed, so that the futures of batched writes stay small.
         Box::pin(self.send_alone(owner, request)).await
     }
 }
@@ -194,10 +206,13 @@ bean!(BeatResponse = BeatResponse::default(); "code" => code, "clientBeatInterva
 /// Parses the owner's response to a heartbeat. `None` if it says that it does not know the instance.
 pub(crate) fn beat_answer(body: &[u8]) -> Option<BeatAnswer> {
     let BeatResponse { code, interval } = jackson::read_bytes(body).unwrap_or_default();
-    (code != UNKNOWN_INSTANCE).then_some(BeatAnswer { interval: Some(interval).filter(|it| *it > 0) })
+    if code == UNKNOWN_INSTANCE {
+        return None;
+    }
+    Some(BeatAnswer { interval: (interval > 0).then_some(interval) })
 }
 
-/// The bare exception text with which official nodes report an owner that does not respond.
+/// Returns the text of the Java exception with which Nacos reports that the owner does not respond.
 pub(crate) fn exception(error: &PeerError, owner: &str) -> String {
     let host = owner.rsplit_once(':').map_or(owner, |(host, _)| host);
     match error {

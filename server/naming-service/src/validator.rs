@@ -1,4 +1,7 @@
-//! Validates names and instances by [the rules of a request](crate::rules).
+//! Validates the names and the instances in requests, and builds the records to register.
+//!
+//! Nacos 2.x allows more names and values than Nacos 1.4 ([`crate::rules`]). The function [`checked`] applies the rules of 1.4.
+//! The methods of [`NamingService`] apply those of 2.x, and those of 1.4 as well while the cluster has such a member.
 
 use std::sync::Arc;
 
@@ -20,7 +23,7 @@ use crate::rules::{ILLEGAL_PORT, Rejection, group, namespace};
 /// Maximum length of an id that a client chooses, bytes.
 const ID_BYTES_MAX: usize = 4096;
 
-fn parameter(error: NamingError) -> Rejection {
+fn invalid_parameter(error: NamingError) -> Rejection {
     Rejection::Parameter(error.to_string())
 }
 
@@ -30,7 +33,7 @@ fn with_usual_address(given: Instance) -> Instance {
     Instance { ip: java::trim(&given.ip).into(), cluster_name, ..given }
 }
 
-/// The record of an instance, with only the fields that its client may choose by any rules.
+/// Returns the record to register for an instance. It takes over only the fields that every version lets a client choose.
 fn record(id: &ServiceId, given: Instance) -> Instance {
     let Instance { ip, port, weight, healthy, enabled, ephemeral, cluster_name, metadata, .. } = given;
     Instance {
@@ -72,14 +75,15 @@ pub fn checked(id: &ServiceId, given: Instance, ephemeral: bool) -> Result<Insta
 }
 
 impl NamingService {
-    fn check(&self, name: &str, is_legal: impl FnOnce() -> bool) -> Result<(), Rejection> {
-        match !self.settings.checks_parameters || is_legal() {
-            true => Ok(()),
-            false => Err(Rejection::Parameter(illegal_characters(name))),
+    /// Rejects the parameter with this name unless it is legal, or the operator has switched these checks off.
+    fn check_characters(&self, name: &str, is_legal: impl FnOnce() -> bool) -> Result<(), Rejection> {
+        if self.settings.checks_parameters && !is_legal() {
+            return Err(Rejection::Parameter(illegal_characters(name)));
         }
+        Ok(())
     }
 
-    /// Validates a parameter, if the version that this node stands in for does.
+    /// Validates a parameter, if the emulated version of Nacos does.
     ///
     /// # Errors
     /// When it is invalid.
@@ -115,19 +119,23 @@ impl NamingService {
     ///
     /// # Errors
     /// When a name is invalid.
-    pub fn service(&self, space: &str, group_name: &str, name: &str) -> Result<ServiceId, Rejection> {
-        let (space, group, name) = (namespace(space), group(group_name), java::trim(name));
-        self.check_parameter(Parameter::Namespace, space)?;
+    pub fn service(&self, namespace_id: &str, group_name: &str, name: &str) -> Result<ServiceId, Rejection> {
+        let namespace_id = namespace(namespace_id);
+        let group = group(group_name);
+        let name = java::trim(name);
+        self.check_parameter(Parameter::Namespace, namespace_id)?;
         self.check_parameter(Parameter::Service, name)?;
         self.check_parameter(Parameter::Group, group)?;
-        self.check("namespaceId/tenant", || !space.contains(char::is_whitespace))?;
-        self.check("serviceName", || !name.chars().skip(1).any(is_excluded))?;
-        self.check("group", || group.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_:.".contains(&byte)))?;
+        self.check_characters("namespaceId/tenant", || !namespace_id.contains(char::is_whitespace))?;
+        self.check_characters("serviceName", || !name.chars().skip(1).any(is_excluded))?;
+        self.check_characters("group", || {
+            group.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_:.".contains(&byte))
+        })?;
         if group.contains('@') {
             return Err(Rejection::Parameter(illegal_characters("group")));
         }
-        let id = ServiceId::new(space, [group, validate::SPLITTER, name].concat());
-        validate::later_service(&id).map_err(parameter)?;
+        let id = ServiceId::new(namespace_id, [group, validate::SPLITTER, name].concat());
+        validate::later_service(&id).map_err(invalid_parameter)?;
         Ok(id)
     }
 
@@ -148,17 +156,17 @@ impl NamingService {
         let Instance { ip, port, cluster_name, .. } = &instance;
         self.check_parameter(Parameter::Cluster, cluster_name)?;
         self.check_parameter(Parameter::Ip, ip)?;
-        self.check("cluster", || {
+        self.check_characters("cluster", || {
             cluster_name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
         })?;
-        self.check("ip", || !ip.contains(is_excluded))?;
+        self.check_characters("ip", || !ip.contains(is_excluded))?;
         if self.settings.checks_parameters && u16::try_from(*port).is_err() {
             return Err(Rejection::Parameter(ILLEGAL_PORT.to_owned()));
         }
         if ip.is_empty() {
             return Err(Rejection::Parameter("Param 'ip' is required.".to_owned()));
         }
-        validate::size(&instance).map_err(parameter)?;
+        validate::size(&instance).map_err(invalid_parameter)?;
         Ok(instance)
     }
 
@@ -171,7 +179,7 @@ impl NamingService {
         self.check_heartbeat_instance(given)
     }
 
-    /// Nacos does not limit the metadata in a heartbeat.
+    /// Validates an instance except for the size of its metadata, which Nacos does not limit in a heartbeat.
     fn check_heartbeat_instance(&self, given: Instance) -> Result<Instance, Rejection> {
         let instance = self.check_address(given)?;
         let interval = heart_beat_interval(&instance);
@@ -207,14 +215,17 @@ impl NamingService {
         self.registration(id, self.check_heartbeat_instance(given)?, &SmolStr::default())
     }
 
+    /// Builds the record for a valid instance, and checks that it fits its service and the members.
     fn registration(&self, id: &ServiceId, given: Instance, connection: &SmolStr) -> Result<Instance, Rejection> {
-        let (ephemeral, stays_unhealthy) = (given.ephemeral, !given.healthy && !connection.is_empty());
+        let ephemeral = given.ephemeral;
+        // No heartbeat makes the instance of a gRPC connection healthy.
+        let stays_unhealthy = !given.healthy && !connection.is_empty();
         let origin = Some(Arc::new(Origin { connection: connection.clone(), stays_unhealthy, twins: Vec::new() }));
         let mut instance = Instance { instance_id: given.instance_id.clone(), origin, ..record(id, given) };
         if self.compat.has(Behaviour::ParameterCheck) && instance.instance_id == InstanceId::Usual {
             check_generator(&instance)?;
         }
-        instance.instance_id = own_id(&instance)?;
+        instance.instance_id = stored_id(&instance)?;
         let rules = self.rules();
         if rules.is_2x() {
             self.check_kind(id, ephemeral)?;
@@ -224,13 +235,15 @@ impl NamingService {
         Ok(instance)
     }
 
+    /// By the rules of Nacos 2.x, a service has either ephemeral or persistent instances.
     fn check_kind(&self, id: &ServiceId, is_ephemeral: bool) -> Result<(), Rejection> {
         let is_of_other_kind = self.parts.registry.get(id).is_some_and(|service| {
             let state = service.read();
-            let has = |kind| state.has_instances(kind);
-            // Clients of 1.x may have given the service both kinds.
-            let has_only_others = || !has(is_ephemeral) && has(!is_ephemeral);
-            state.declared_ephemeral.map_or_else(has_only_others, |declared| declared != is_ephemeral)
+            match state.declared_ephemeral {
+                Some(declared) => declared != is_ephemeral,
+                // Clients of 1.x may have given the service both kinds. Either kind is accepted then.
+                None => !state.has_instances(is_ephemeral) && state.has_instances(!is_ephemeral),
+            }
         });
         if !is_of_other_kind {
             return Ok(());
@@ -271,7 +284,7 @@ fn check_generator(instance: &Instance) -> Result<(), Rejection> {
 }
 
 /// The id of a registration, in the form that lists store. [`InstanceId::Usual`] asks the server to make one.
-fn own_id(instance: &Instance) -> Result<InstanceId, Rejection> {
+fn stored_id(instance: &Instance) -> Result<InstanceId, Rejection> {
     let is_snowflake = || instance.meta(INSTANCE_ID_GENERATOR).is_some_and(|it| it.eq_ignore_ascii_case("snowflake"));
     match &instance.instance_id {
         InstanceId::Other(text) if text.len() > ID_BYTES_MAX => {
@@ -282,7 +295,7 @@ fn own_id(instance: &Instance) -> Result<InstanceId, Rejection> {
             /// The start of time in official ids, ms since the epoch.
             const EPOCH_MS: i64 = 1_533_429_240_000;
             // Random bits stand for the number of the node and its sequence.
-            let number = (now_ms() - EPOCH_MS) << 22 | rand::random_range(0..1 << 22);
+            let number = ((now_ms() - EPOCH_MS) << 22) | rand::random_range(0..1 << 22);
             Ok(format_smolstr!("{number}#{}#{}", instance.cluster_name, instance.service_name).into())
         }
         other => Ok(other.clone()),

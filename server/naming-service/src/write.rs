@@ -1,4 +1,7 @@
-//! Writes that find the owner of their service: this node applies them, or forwards them and waits for the response.
+//! Registers, deregisters and refreshes one instance, by the rules of Nacos 1.4.
+//!
+//! Each write goes to the member that owns the service. This node applies the write if it is the owner. Otherwise it forwards the
+//! write, and waits for the response.
 
 use bytes::Bytes;
 use smol_str::SmolStr;
@@ -38,7 +41,7 @@ impl NamingService {
         }
     }
 
-    /// Takes a heartbeat to the owner. Returns whether the owner knows the instance.
+    /// Sends a heartbeat to the owner. Returns whether the owner knows the instance.
     ///
     /// # Errors
     /// As [`Self::register`].
@@ -46,16 +49,21 @@ impl NamingService {
         Ok(self.beat_at_owner(id, instance).await?.is_some())
     }
 
+    /// As [`Self::beat`], but returns the owner's answer. `None` means that the owner does not know the instance.
     pub(crate) async fn beat_at_owner(
         &self,
         id: &ServiceId,
         instance: &Instance,
     ) -> Result<Option<BeatAnswer>, NamingError> {
         let forwarded = self.forward_to_owner(Kind::Beat, id, instance).await;
-        Ok(match forwarded.inspect_err(|_| self.note_undelivered_beat(id, &instance.key()))? {
-            Some(body) => v1::beat_answer(&body),
-            None => self.beat_here(id, &instance.key()),
-        })
+        match forwarded {
+            Ok(Some(body)) => Ok(v1::beat_answer(&body)),
+            Ok(None) => Ok(self.beat_here(id, &instance.key())),
+            Err(error) => {
+                self.note_undelivered_beat(id, &instance.key());
+                Err(error)
+            }
+        }
     }
 
     /// Notes the heartbeat of a known instance, if this node owns the service or may respond in place of its owner.
@@ -83,9 +91,9 @@ impl NamingService {
         };
         let send = |owner: SmolStr| async move { self.send(&owner, kind, id, instance).await };
         let rules = self.rules();
-        let body = success_body(
-            self.search_owner(|| self.route(&rules, id, instance, instance.ephemeral), effect, send).await,
-        )?;
+        let route = || self.route(&rules, id, instance, instance.ephemeral);
+        let body = success_body(self.search_owner(route, effect, send).await)?;
+        // A write that this node applies is recorded where it is applied.
         if body.is_some() && !instance.ephemeral && kind != Kind::Beat {
             let action = if kind == Kind::Deregister { INSTANCE_DEREGISTER } else { INSTANCE_REGISTER };
             audit::done(action, audited::instance(id, &instance.key()));
@@ -93,11 +101,11 @@ impl NamingService {
         Ok(body)
     }
 
-    /// Waits a moment for the start of this node.
+    /// Waits briefly until this node has started, and fails if it has not.
     pub(crate) async fn require_started(&self) -> Result<(), NamingError> {
-        match self.wait_started().await {
-            true => Ok(()),
-            false => Err(NamingError::Nacos(503, "this node is still starting".to_owned())),
+        if !self.wait_started().await {
+            return Err(NamingError::Nacos(503, "this node is still starting".to_owned()));
         }
+        Ok(())
     }
 }

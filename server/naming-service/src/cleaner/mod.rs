@@ -1,12 +1,13 @@
-//! Ends what has outlived its instances: empty services, and an operator's changes to instances that have gone.
+//! Removes what has outlived its instances: empty services, and the operators' overrides for instances that have gone.
 //!
-//! An absence counts only as far as this node can be sure of it (`reachability`). What the Raft group holds is removed through the
-//! group, and only while it is still as this node has found it.
+//! A node that cannot reach the other members does not see their instances. So an absence counts only for the time in which this
+//! node has reached enough members. Data in the Raft group is removed through the group, and only if it has not changed since
+//! this node looked at it.
 //!
 //! # Layout
-//! - `reachability`: when an absence is believed
+//! - `reachability`: decides whether an absence counts
 //! - `services`, `overrides`: the two kinds of removals
-//! - `state_file`: what outlasts a restart
+//! - `state_file`: what the cleaner remembers across restarts
 
 mod overrides;
 mod reachability;
@@ -21,7 +22,7 @@ use self::reachability::Reachability;
 use self::state_file::StateFile;
 use crate::NamingService;
 
-/// What both kinds of removals work with.
+/// The state that both kinds of removals share.
 struct CleanerContext<'a> {
     naming: &'a NamingService,
     reachability: Reachability<'a>,
@@ -29,18 +30,22 @@ struct CleanerContext<'a> {
 }
 
 impl NamingService {
-    /// Cleans until dropped. A `file` lets the next start know which settings have had their instances.
+    /// Runs the cleaner until the future is dropped. It keeps its state in `file`, if one is given.
     pub fn clean(&self, file: Option<PathBuf>) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            // Until then, the log brings settings that have ended long ago.
+            // While the node starts, replaying the Raft log shows data that was removed long ago.
             self.parts.status.wait_up().await;
             let cleaning = CleanerContext {
                 naming: self,
-                reachability: Reachability::of(&self.parts.members),
+                reachability: Reachability::new(&self.parts.members),
                 state_file: StateFile::load(file),
             };
-            futures::future::join3(cleaning.reachability.watch(), cleaning.end_overrides(), cleaning.end_services())
-                .await;
+            futures::future::join3(
+                cleaning.reachability.keep_updating(),
+                cleaning.keep_removing_overrides(),
+                cleaning.keep_removing_services(),
+            )
+            .await;
         })
     }
 }

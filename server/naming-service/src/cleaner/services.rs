@@ -1,4 +1,7 @@
-//! Ends the services that [stay empty](tandem_naming::expiry::empty_services).
+//! Removes the services that have stayed without instances for several rounds ([`tandem_naming::expiry::empty_services`]).
+//!
+//! A service that an operator has created or configured is *declared*. The Raft group stores it, so it is removed through Raft.
+//! Any other service is only removed from this node's registry.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -23,23 +26,24 @@ const LATER_EMPTY_MAX: Duration = Duration::from_secs(180);
 
 impl CleanerContext<'_> {
     /// Runs until dropped.
-    pub(super) async fn end_services(&self) {
-        let (settings, NamingDependencies { registry, members, .. }) = (&self.naming.settings, &self.naming.parts);
+    pub(super) async fn keep_removing_services(&self) {
+        let settings = &self.naming.settings;
+        let NamingDependencies { registry, members, .. } = &self.naming.parts;
         if !settings.empty_service_auto_clean {
             return;
         }
         let mut cleaner =
             Cleaner::knowing(self.state_file.state.lock().services.iter().map(StoredServiceId::id).collect());
-        // A node that joins may be in its own ring without being in those of the others.
-        let is_judge = |name: &str| members.phase() == Phase::Serving && self.naming.owns(name);
+        // Only the owner of a service removes it. A joining node may consider itself the owner before the other members do.
+        let is_owner = |name: &str| members.phase() == Phase::Serving && self.naming.owns(name);
         sleep(settings.empty_service_initial_delay).await;
         loop {
             let mut has_leader = true;
-            for (id, found) in cleaner.look(registry, is_judge).clone() {
-                if !self.has_ended(&found) || found.is_declared && !has_leader {
+            for (id, emptiness) in cleaner.look(registry, is_owner).clone() {
+                if !self.has_expired(&emptiness) || (emptiness.is_declared && !has_leader) {
                     continue;
                 }
-                match self.end(&id, &found).await {
+                match self.remove_service(&id, &emptiness).await {
                     Ok(()) => {
                         tracing::info!(namespace = %id.namespace, service = %id.name, "removed a service that stayed empty");
                         cleaner.forget(&id);
@@ -47,8 +51,11 @@ impl CleanerContext<'_> {
                     Err(ServiceError::Failed(error)) => {
                         tracing::debug!(service = %id.name, %error, "an empty service is not removed yet");
                         // Without a leader, each removal would wait for its timeout.
-                        has_leader &= !matches!(error, NamingError::Nacos(..));
+                        if matches!(error, NamingError::Nacos(..)) {
+                            has_leader = false;
+                        }
                     }
+                    // The service has changed, or is gone already.
                     Err(_) => {}
                 }
             }
@@ -60,30 +67,33 @@ impl CleanerContext<'_> {
         }
     }
 
-    fn has_ended(&self, found: &Emptiness) -> bool {
+    fn has_expired(&self, emptiness: &Emptiness) -> bool {
         let period = self.naming.settings.empty_service_period;
         let needed = if self.naming.parts.members.owns_by_address() {
             LATER_EMPTY_MAX
         } else {
             period.saturating_mul(EMPTY_RUNS)
         };
-        let absent = period.saturating_mul(found.runs);
-        absent >= needed && (found.is_local || self.reachability.confirms_absence(absent, needed, found.has_settings()))
+        let absent = period.saturating_mul(emptiness.runs);
+        absent >= needed
+            && (emptiness.is_local || self.reachability.confirms_absence(absent, needed, emptiness.has_settings()))
     }
 
-    async fn end(&self, id: &ServiceId, found: &Emptiness) -> Result<(), ServiceError> {
-        if !found.is_declared {
-            let removed = self.naming.parts.registry.remove_if(id, |state| found.holds_for(state));
+    async fn remove_service(&self, id: &ServiceId, emptiness: &Emptiness) -> Result<(), ServiceError> {
+        if !emptiness.is_declared {
+            let removed = self.naming.parts.registry.remove_if(id, |state| emptiness.holds_for(state));
             return removed.map(drop).ok_or(ServiceError::InUse);
         }
         // The write may wait for a leader, and is repeated on the group's state.
         let removal = self.naming.commit(id, |registry, consistency| {
-            let is_as_found = found.holds_for(&registry.get(id).ok_or(ServiceError::Unknown)?.read());
-            match is_as_found && self.has_ended(found) {
-                true => Ok(services::delete(registry, consistency, id)?),
-                false => Err(ServiceError::InUse),
+            let is_unchanged = emptiness.holds_for(&registry.get(id).ok_or(ServiceError::Unknown)?.read());
+            if !is_unchanged || !self.has_expired(emptiness) {
+                return Err(ServiceError::InUse);
             }
+            Ok(services::delete(registry, consistency, id)?)
         });
-        removal.await.inspect(|()| audit::done(audited::SERVICE_DELETE, resource_of(id)))
+        removal.await?;
+        audit::done(audited::SERVICE_DELETE, resource_of(id));
+        Ok(())
     }
 }

@@ -1,5 +1,7 @@
-//! Remembers across restarts which settings have had their instances. Without the file, settings only wait longer. A backup
-//! leaves it out, so restored settings wait for their clients.
+//! The file in which the cleaner remembers, across restarts, which of the operators' settings have ever had an instance.
+//!
+//! Settings that have never had an instance are kept much longer, because their clients may not be deployed yet. So losing the file
+//! only delays removals. A backup leaves the file out, so that restored settings wait for their clients.
 
 use std::collections::HashSet;
 use std::io::{self, Write as _};
@@ -17,7 +19,7 @@ use tandem_raft::private;
 
 static NOT_WRITTEN: Seldom = Seldom::every(Duration::from_secs(300));
 
-/// The namespace and the name of a service.
+/// The namespace and the name of a service, as the file stores them.
 #[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct StoredServiceId(SmolStr, Arc<str>);
 
@@ -36,10 +38,12 @@ impl StoredServiceId {
 pub(super) struct CleanerState {
     /// The services with settings that have had instances.
     pub(super) services: HashSet<StoredServiceId>,
-    /// The addresses with changes. Those that still wait for their instance have the time since when, ms since the epoch.
+    /// The addresses with an override. If no instance has been seen at an address, the third value is the time of the override, in
+    /// milliseconds since the epoch.
     pub(super) overrides: Vec<(StoredServiceId, InstanceKey, Option<i64>)>,
 }
 
+/// The state of the cleaner, and the file that it is saved to.
 pub(super) struct StateFile {
     file: Option<PathBuf>,
     pub(super) state: Mutex<CleanerState>,
@@ -54,12 +58,13 @@ impl StateFile {
         StateFile { state: Mutex::new(file.as_ref().and_then(read).unwrap_or_default()), file }
     }
 
-    /// Changes what is remembered, and writes the file.
+    /// Changes the state, and saves it. Without a file, nothing is changed.
     pub(super) fn change(&self, change: impl FnOnce(&mut CleanerState)) {
         let Some(path) = &self.file else { return };
         let mut state = self.state.lock();
         change(&mut state);
-        if let Err(error) = tasks::wait(|| save(path, &state))
+        let outcome = tasks::wait(|| save(path, &state));
+        if let Err(error) = outcome
             && NOT_WRITTEN.is_due()
         {
             tracing::warn!(%error, "{} cannot be written", path.display());

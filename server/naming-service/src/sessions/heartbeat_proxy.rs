@@ -1,5 +1,7 @@
-//! Stands in for connected clients while an official 1.4 node is a member. This node registers their
-//! instances with the owner and sends their heartbeats, so that every member treats them as any other ephemeral instance.
+//! Registers the instances of gRPC clients like an HTTP client, while the cluster has a Nacos 1.4 member.
+//!
+//! Nacos 1.4 knows nothing of connections. So this node registers those instances at the member that owns their service, and sends
+//! their heartbeats. Every member then treats them like any other ephemeral instance.
 //!
 //! | event | write to the owner of the service |
 //! |---|---|
@@ -11,6 +13,9 @@
 //!
 //! A client that reconnects can be known twice for a while, here or at two nodes. [`tandem_naming::write::registrations`]
 //! says how the owner keeps the connections of one address apart.
+//!
+//! A value of the type [`Registrations`] has the instances that one connection has registered at one address. It is never empty, so
+//! its first element stands for the address and the connection.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -34,19 +39,20 @@ use crate::NamingService;
 
 /// Addresses of a client that are registered or deregistered at a time.
 const CONCURRENT_WRITES: usize = 16;
-/// Time between two looks for instances that are due.
+/// The time between two checks for heartbeats that are due.
 const TICK: Duration = Duration::from_secs(1);
-/// Shortest time between two looks for removed instances. Every registration would wake that task otherwise.
+/// Shortest time between two checks for removed instances. Every registration would wake that task otherwise.
 const CHANGES_REST: Duration = Duration::from_millis(20);
 /// Shortest time between two beats, also when metadata asks for less, and between attempts at an owner that fails.
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 /// Usual time between two beats.
 const PERIOD_MAX: Duration = Duration::from_secs(5);
-/// How long a deregistration is repeated, and how many at a time. Further instances expire.
+/// How long a failed deregistration is retried. By then the instance has expired anyway.
 const RETRIED_FOR: Duration = Duration::from_secs(30);
+/// The maximum number of deregistrations that are retried at a time. Further instances are left to expire.
 const RETRIES_MAX: usize = 10_000;
 
-/// The instances that this node stands in for.
+/// Keeps the instances of this node's gRPC clients registered by the protocol of Nacos 1.4.
 pub(super) struct HeartbeatProxy {
     naming: Arc<NamingService>,
     held: Mutex<IndexMap<ServiceId, IndexMap<InstanceKey, ProxiedAddress>>>,
@@ -56,13 +62,30 @@ pub(super) struct HeartbeatProxy {
 /// Registrations with their services.
 pub(super) type ServiceRegistrations = Vec<(ServiceId, Registrations)>;
 
-/// An address that clients hold.
+/// The writes that the proxy must send to the owners.
+#[derive(Default)]
+pub(super) struct InstanceChanges {
+    pub(super) registered: ServiceRegistrations,
+    pub(super) removed: ServiceRegistrations,
+}
+
+/// Why instances are removed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RemovalCause {
+    /// The client has deregistered them. A failed removal is retried.
+    ClientRequest,
+    /// The connection has ended, or no longer needs the proxy. A failed removal is not retried, because the client may register at
+    /// another node, and a late removal would take its instance away there.
+    ConnectionLost,
+}
+
+/// An address at which at least one connection has instances.
 #[derive(Debug)]
 struct ProxiedAddress {
     /// One entry for each connection, the latest last.
     holders: Vec<Registrations>,
     next_beat: Instant,
-    /// Whether this node had the instance in its registry at the last look.
+    /// Whether this node had the instance in its registry at the last check.
     is_listed: bool,
 }
 
@@ -78,14 +101,14 @@ impl HeartbeatProxy {
         Arc::new(HeartbeatProxy { naming, held: Mutex::default(), retries })
     }
 
-    /// Sends beats, for ever.
+    /// Sends the heartbeats, and registers again what somebody else has removed. Runs until the future is dropped.
     pub(super) async fn run(self: Arc<Self>) {
-        let instances = Arc::downgrade(&self);
+        let proxy = Arc::downgrade(&self);
         let mut changes = self
             .naming
             .parts
             .registry
-            .subscribe_to(move |id, _| instances.upgrade().is_some_and(|instances| instances.has_service(id)))
+            .subscribe_to(move |id, _| proxy.upgrade().is_some_and(|proxy| proxy.has_service(id)))
             .with_rest(CHANGES_REST);
         loop {
             let due: Vec<_> = tokio::select! {
@@ -94,16 +117,21 @@ impl HeartbeatProxy {
                 changed = changes.next() => changed.iter().flat_map(|(id, _)| self.removed(id)).collect(),
             };
             for (id, given) in due {
-                let naming = &self.naming;
-                let is_settled = naming.is_settled(&id, &given);
-                if is_settled && naming.try_beat_locally(&id, given[0].key()) {
-                    continue;
-                }
-                let instances = Arc::clone(&self);
-                tasks::spawn(async move {
-                    if is_settled { instances.beat(&id, &given).await } else { instances.repeat(&id, &given).await }
-                });
+                self.refresh(id, given);
             }
+        }
+    }
+
+    /// Sends a heartbeat. If the registry does not show the registrations as they are, it registers them again instead.
+    fn refresh(self: &Arc<Self>, id: ServiceId, given: Registrations) {
+        let proxy = Arc::clone(self);
+        if !self.naming.is_settled(&id, &given) {
+            tasks::spawn(async move { proxy.register_current(&id, &given).await });
+            return;
+        }
+        let is_done = self.naming.try_beat_locally(&id, given[0].key());
+        if !is_done {
+            tasks::spawn(async move { proxy.beat(&id, &given).await });
         }
     }
 
@@ -112,56 +140,60 @@ impl HeartbeatProxy {
         self.held.lock().contains_key(id)
     }
 
-    /// Notes what a connection holds in a service in place of `former`. Returns what it has given up. If the caller never
-    /// gets to [`Self::send`], those instances expire.
+    /// Records that a connection now has `held` in a service, instead of `former`. Returns the registrations that it has given up.
+    ///
+    /// This sends nothing. If the caller never passes the result to [`Self::send`], those instances expire.
     pub(super) fn replace(
         &self,
         id: &ServiceId,
         former: &[Registrations],
         held: &[Registrations],
     ) -> ServiceRegistrations {
-        held.iter().for_each(|given| self.hold(id, given));
+        for given in held {
+            self.add_holder(id, given);
+        }
         let kept: HashSet<_> = held.iter().map(|given| given[0].key()).collect();
-        let gone = former.iter().filter(|given| !kept.contains(&given[0].key()));
-        gone.filter_map(|given| Some((id.clone(), self.release_address(given[0].connection()?, id, &given[0].key())?)))
-            .collect()
+        let mut given_up = Vec::new();
+        for given in former.iter().filter(|given| !kept.contains(&given[0].key())) {
+            let Some(connection) = given[0].connection() else { continue };
+            if let Some(released) = self.release_address(connection, id, &given[0].key()) {
+                given_up.push((id.clone(), released));
+            }
+        }
+        given_up
     }
 
-    /// Takes registrations and then removals to their owners. A failed removal is repeated only if the client `is_asking`
-    /// for it. A client that lost its connection registers at another node, and a late removal would take its instance
-    /// away there.
-    pub(super) async fn send(
-        self: &Arc<Self>,
-        held: ServiceRegistrations,
-        gone: ServiceRegistrations,
-        is_asking: bool,
-    ) {
+    /// Sends the registrations to their owners, and then the removals.
+    pub(super) async fn send(self: &Arc<Self>, changes: InstanceChanges, cause: RemovalCause) {
         let register = |(id, given): (ServiceId, Registrations)| async move {
             consume_budget().await;
             self.register_after_others(&id, &given).await;
         };
-        stream::iter(held).for_each_concurrent(CONCURRENT_WRITES, register).await;
+        stream::iter(changes.registered).for_each_concurrent(CONCURRENT_WRITES, register).await;
         let withdraw = |(id, given): (ServiceId, Registrations)| async move {
             consume_budget().await;
-            if !self.withdraw(&id, &given, is_asking).await && is_asking {
+            let is_removed = self.withdraw(&id, &given, cause).await;
+            if !is_removed && cause == RemovalCause::ClientRequest {
                 self.withdraw_later(id, given);
             }
         };
-        stream::iter(gone).for_each_concurrent(CONCURRENT_WRITES, withdraw).await;
+        stream::iter(changes.removed).for_each_concurrent(CONCURRENT_WRITES, withdraw).await;
     }
 
-    /// Removes the records that a stand-in has left at these addresses. Its node may have stopped, and the record would
-    /// then outlive a deregistration of the client.
-    pub(super) fn clear(self: &Arc<Self>, id: &ServiceId, keys: impl Iterator<Item = InstanceKey>) {
+    /// Removes the records that the proxy of any node has left at these addresses. That node may have stopped, and the record would
+    /// then outlive the client's deregistration.
+    pub(super) fn remove_leftovers(self: &Arc<Self>, id: &ServiceId, keys: impl Iterator<Item = InstanceKey>) {
         let Some(service) = self.naming.parts.registry.get(id) else { return };
         let state = service.read();
         if !state.ephemeral.is_empty() {
             let left = keys.filter_map(|key| state.ephemeral.get(&key)).filter(|record| record.connection().is_some());
-            left.for_each(|record| self.withdraw_later(id.clone(), Arc::new([record.clone()])));
+            for record in left {
+                self.withdraw_later(id.clone(), Arc::new([record.clone()]));
+            }
         }
     }
 
-    fn hold(&self, id: &ServiceId, given: &Registrations) {
+    fn add_holder(&self, id: &ServiceId, given: &Registrations) {
         let mut held = self.held.lock();
         let known = held.entry(id.clone()).or_default().entry(given[0].key()).or_insert_with(|| ProxiedAddress {
             holders: Vec::with_capacity(1),
@@ -174,8 +206,9 @@ impl HeartbeatProxy {
         known.holders.push(Arc::clone(given));
     }
 
-    /// Registers what a connection has just asked for. The owner may know another connection at the address only by the
-    /// former registration of this one, which had the same data, so the others go first.
+    /// Registers what a connection has just requested, after the registrations of other connections at the same address.
+    ///
+    /// The owner stores equal registrations only once. If this connection now changes its data, the others would otherwise be lost.
     async fn register_after_others(&self, id: &ServiceId, given: &[Instance]) {
         for other in self.holders(id, &given[0].key()) {
             if other[0].connection() != given[0].connection() {
@@ -185,16 +218,16 @@ impl HeartbeatProxy {
         self.register(id, given).await;
     }
 
-    /// Registers what is held. If the owner does not answer, beats try again.
+    /// Sends a registration. If the owner does not respond, the next heartbeat tries again.
     async fn register(&self, id: &ServiceId, given: &[Instance]) {
         if let Err(error) = self.naming.register_all(id, given).await {
             debug!(service = %id.name, %error, "an instance cannot be registered yet");
             self.beat_soon(id, &given[0].key());
-        } else if self.present(id, given).is_none() {
+        } else if self.current_registrations(id, given).is_none() {
             // Its client left meanwhile.
-            self.remove(id, given, false).await;
+            self.remove(id, given, RemovalCause::ConnectionLost).await;
         } else if self.is_listed(id, &given[0].key()) {
-            // It may be removed before the next look.
+            // It may be removed before the next check.
             self.change(id, &given[0].key(), |held| held.is_listed = true);
         }
     }
@@ -204,28 +237,32 @@ impl HeartbeatProxy {
     }
 
     /// Registers what the connection of `given` holds by now.
-    async fn repeat(&self, id: &ServiceId, given: &[Instance]) {
-        if let Some(present) = self.present(id, given) {
-            self.register(id, &present).await;
+    async fn register_current(&self, id: &ServiceId, given: &[Instance]) {
+        if let Some(current) = self.current_registrations(id, given) {
+            self.register(id, &current).await;
         }
     }
 
     /// Removes registrations that were given up, unless their connection holds the address again. Returns false if the
     /// owner failed.
-    async fn withdraw(&self, id: &ServiceId, given: &[Instance], is_asking: bool) -> bool {
-        if self.present(id, given).is_some() {
+    async fn withdraw(&self, id: &ServiceId, given: &[Instance], cause: RemovalCause) -> bool {
+        if self.current_registrations(id, given).is_some() {
             return true;
         }
         // The other connections go first, so that the address is never missing.
-        let (key, follows_2x_rules) = (given[0].key(), || self.naming.follows_2x_rules());
+        let key = given[0].key();
         let others = self.holders(id, &key);
         for other in &others {
             self.register(id, other).await;
         }
         if !others.is_empty() {
-            return !follows_2x_rules() || self.remove(id, given, false).await;
+            // By the rules of Nacos 1.4 an address has one record, which those registrations have just replaced.
+            if !self.naming.follows_2x_rules() {
+                return true;
+            }
+            return self.remove(id, given, RemovalCause::ConnectionLost).await;
         }
-        let is_done = self.remove(id, given, is_asking).await;
+        let is_done = self.remove(id, given, cause).await;
         // A connection may have registered the address meanwhile.
         for other in self.holders(id, &key) {
             self.register(id, &other).await;
@@ -236,19 +273,20 @@ impl HeartbeatProxy {
     /// Withdraws in the background, and repeats that until the instance would have expired anyway.
     fn withdraw_later(self: &Arc<Self>, id: ServiceId, given: Registrations) {
         let Ok(permit) = Arc::clone(&self.retries).try_acquire_owned() else { return };
-        let (instances, end) = (Arc::clone(self), Instant::now() + RETRIED_FOR);
+        let proxy = Arc::clone(self);
+        let end = Instant::now() + RETRIED_FOR;
         tasks::spawn(async move {
             let _permit = permit;
             while Instant::now() < end {
                 tokio::time::sleep(PERIOD_MIN).await;
-                if instances.withdraw(&id, &given, true).await {
+                if proxy.withdraw(&id, &given, RemovalCause::ClientRequest).await {
                     return;
                 }
             }
         });
     }
 
-    /// A connection gives an address up. Returns its registrations there, which get no more beats.
+    /// Stops the heartbeats for a connection at an address. Returns the registrations that it had there.
     fn release_address(&self, connection: &SmolStr, id: &ServiceId, key: &InstanceKey) -> Option<Registrations> {
         let mut held = self.held.lock();
         let of_service = held.get_mut(id)?;
@@ -267,22 +305,23 @@ impl HeartbeatProxy {
         self.held.lock().get(id).and_then(|held| held.get(key)).map(|held| held.holders.clone()).unwrap_or_default()
     }
 
-    /// What the connection of `given` holds at that address now.
-    fn present(&self, id: &ServiceId, given: &[Instance]) -> Option<Registrations> {
+    /// Returns the registrations that the connection of `given` now has at that address.
+    fn current_registrations(&self, id: &ServiceId, given: &[Instance]) -> Option<Registrations> {
         let held = self.held.lock();
         let holders = &held.get(id)?.get(&given[0].key())?.holders;
         holders.iter().find(|one| one[0].connection() == given[0].connection()).cloned()
     }
 
-    async fn remove(&self, id: &ServiceId, given: &[Instance], is_asking: bool) -> bool {
-        let answer = self.naming.withdraw(id, &given[0], is_asking).await;
+    /// Sends a removal to the owner. Returns whether that succeeded.
+    async fn remove(&self, id: &ServiceId, given: &[Instance], cause: RemovalCause) -> bool {
+        let answer = self.naming.withdraw(id, &given[0], cause == RemovalCause::ClientRequest).await;
         answer.inspect_err(|error| debug!(service = %id.name, %error, "an instance cannot be deregistered")).is_ok()
     }
 
     async fn beat(&self, id: &ServiceId, given: &[Instance]) {
         match self.naming.beat(id, &given[0]).await {
             Ok(true) => {}
-            Ok(false) => self.repeat(id, given).await,
+            Ok(false) => self.register_current(id, given).await,
             Err(error) => {
                 debug!(service = %id.name, %error, "a beat failed");
                 self.beat_soon(id, &given[0].key());
@@ -295,15 +334,17 @@ impl HeartbeatProxy {
     }
 
     fn change(&self, id: &ServiceId, key: &InstanceKey, change: impl FnOnce(&mut ProxiedAddress)) {
-        self.held.lock().get_mut(id).and_then(|held| held.get_mut(key)).map(change);
+        if let Some(address) = self.held.lock().get_mut(id).and_then(|addresses| addresses.get_mut(key)) {
+            change(address);
+        }
     }
 
-    /// Instances whose beat is due.
+    /// Returns the registrations whose heartbeat is due, and schedules their next one.
     fn due(&self) -> ServiceRegistrations {
         let now = Instant::now();
         let mut due = Vec::new();
-        for (id, instances) in self.held.lock().iter_mut() {
-            for held in instances.values_mut().filter(|held| held.next_beat <= now) {
+        for (id, addresses) in self.held.lock().iter_mut() {
+            for held in addresses.values_mut().filter(|held| held.next_beat <= now) {
                 held.next_beat = now + held.holders.iter().map(|given| period(&given[0])).min().unwrap_or(PERIOD_MAX);
                 due.extend(held.holders.iter().map(|given| (id.clone(), Arc::clone(given))));
             }
@@ -311,14 +352,14 @@ impl HeartbeatProxy {
         due
     }
 
-    /// Instances of a service that have disappeared from the registry.
+    /// Returns the registrations of a service that have disappeared from the registry since the last call.
     fn removed(&self, id: &ServiceId) -> ServiceRegistrations {
         let mut held = self.held.lock();
-        let Some(instances) = held.get_mut(id) else { return Vec::new() };
+        let Some(addresses) = held.get_mut(id) else { return Vec::new() };
         let service = self.naming.parts.registry.get(id);
         let state = service.as_ref().map(|service| service.read());
         let mut removed = Vec::new();
-        for (key, held) in instances {
+        for (key, held) in addresses {
             let is_listed = state.as_ref().is_some_and(|state| state.ephemeral.contains_key(key));
             if held.is_listed && !is_listed {
                 removed.extend(held.holders.iter().map(|given| (id.clone(), Arc::clone(given))));
@@ -329,7 +370,7 @@ impl HeartbeatProxy {
     }
 }
 
-/// Time between two beats: some of them may get lost before the instance counts as unhealthy.
+/// Returns the time between two heartbeats. It is short enough that two of them may get lost before the instance times out.
 fn period(instance: &Instance) -> Duration {
     let asked = heart_beat_interval(instance).min(heart_beat_timeout(instance).min(ip_delete_timeout(instance)) / 3);
     Duration::from_millis(u64::try_from(asked).unwrap_or(0)).clamp(PERIOD_MIN, PERIOD_MAX)

@@ -1,8 +1,8 @@
-//! The connections of this node's clients, each with the ephemeral instances that live as long as it does.
+//! The sessions of this node's gRPC clients. A session holds the ephemeral instances that live as long as one connection.
 //!
-//! Instances reach the other members by the table of clients ([`tandem_naming::clients`]). While a member lacks that table,
-//! they go by the `heartbeat_proxy`. When the members change, the new way is opened for all sessions before the old one is closed,
-//! so no instance is missing in between.
+//! Tandem and Nacos 2.x replicate such instances in a *table of clients* ([`tandem_naming::clients`]). Nacos 1.4 has no such table.
+//! While the cluster has a 1.4 member, the `heartbeat_proxy` registers the instances like an HTTP client, and sends their heartbeats.
+//! When the members change, the new mode starts for all sessions before the old one stops, so that no instance is missing in between.
 
 mod heartbeat_proxy;
 mod session;
@@ -16,12 +16,12 @@ use smol_str::SmolStr;
 use tandem_common::flaw::{Flaw, is_broken};
 use tandem_naming::model::{Instance, ServiceId};
 
-use self::heartbeat_proxy::HeartbeatProxy;
+use self::heartbeat_proxy::{HeartbeatProxy, InstanceChanges, RemovalCause};
 pub use self::session::{Session, SessionEnd};
 use crate::NamingService;
 use crate::rules::Rejection;
 
-/// How long both ways stay open after the members that are up have all instances by the new one.
+/// How long both modes stay active after all running members have received the instances by the new mode.
 const OVERLAP: Duration = Duration::from_secs(3);
 
 /// How instances reach the other members.
@@ -53,7 +53,7 @@ pub struct Sessions {
 #[derive(Debug)]
 struct OpenSessions {
     sessions: IndexMap<SmolStr, Arc<Session>>,
-    /// The way of new sessions.
+    /// The mode that new sessions start with.
     mode: ReplicationMode,
 }
 
@@ -64,7 +64,7 @@ impl Sessions {
         Arc::new(Sessions { heartbeat_proxy: HeartbeatProxy::new(Arc::clone(&naming)), naming, open })
     }
 
-    /// Opens the session of the connection with this id. `probe` asks its client for a sign of life.
+    /// Opens the session of the connection with this id. `probe` sends its client a health check.
     pub fn open(self: &Arc<Self>, id: SmolStr, probe: impl Fn() + Send + Sync + 'static) -> Arc<Session> {
         let mut open = self.open.lock();
         let session = Arc::new(Session::new(Arc::clone(self), id.clone(), open.mode, Box::new(probe)));
@@ -77,12 +77,11 @@ impl Sessions {
     /// # Errors
     /// When the instance is invalid, the service is ephemeral, or the Raft group does not commit the write.
     pub async fn register_persistent(&self, id: &ServiceId, given: Instance) -> Result<(), Rejection> {
-        let instance = self.naming.check_registration(id, session::asked(given, false), &SmolStr::default())?;
+        let instance = self.naming.check_registration(id, session::as_requested(given, false), &SmolStr::default())?;
         Ok(self.naming.register_all(id, &[instance]).await?)
     }
 
-    /// Follows the members, asks doubted clients for a sign of life, and sends the heartbeats of the stand-in, until
-    /// dropped.
+    /// Does the background work of all sessions, until the future is dropped.
     pub async fn run(self: Arc<Self>) {
         futures::future::join3(
             self.follow_members(),
@@ -93,10 +92,11 @@ impl Sessions {
     }
 
     fn required_mode(naming: &NamingService) -> ReplicationMode {
-        let needs_stand_in = !naming.is_standalone && naming.parts.members.member_of_v1().is_some();
-        if needs_stand_in { ReplicationMode::HeartbeatProxy } else { ReplicationMode::Table }
+        let has_1_4_member = !naming.is_standalone && naming.parts.members.member_of_v1().is_some();
+        if has_1_4_member { ReplicationMode::HeartbeatProxy } else { ReplicationMode::Table }
     }
 
+    /// Switches the replication mode whenever a Nacos 1.4 member joins, or the last one leaves.
     async fn follow_members(&self) {
         let mut members = self.naming.parts.members.subscribe();
         loop {
@@ -107,12 +107,13 @@ impl Sessions {
                 let _ = members.changed().await;
                 continue;
             }
-            if self.take(ReplicationMode::Both).await {
+            let has_instances = self.switch_mode(ReplicationMode::Both).await;
+            if has_instances {
                 self.naming.parts.distro.flush().await;
                 tokio::time::sleep(OVERLAP).await;
             }
             let mode = Self::required_mode(&self.naming);
-            self.take(mode).await;
+            self.switch_mode(mode).await;
             match mode {
                 ReplicationMode::Table => {
                     tracing::info!("the instances of gRPC clients are replicated with their clients")
@@ -125,29 +126,34 @@ impl Sessions {
         }
     }
 
-    /// Puts all sessions on a way. Returns whether one of them has instances.
-    async fn take(&self, mode: ReplicationMode) -> bool {
+    /// Switches all sessions to a mode. Returns whether any of them has instances.
+    async fn switch_mode(&self, mode: ReplicationMode) -> bool {
         let sessions: Vec<_> = {
             let mut open = self.open.lock();
             open.mode = mode;
             open.sessions.values().cloned().collect()
         };
-        let (mut held, mut gone) = (Vec::new(), Vec::new());
+        let mut changes = InstanceChanges::default();
         let mut has_instances = false;
         for session in sessions {
-            has_instances |= session.take(mode, &mut held, &mut gone);
+            has_instances |= session.switch_mode(mode, &mut changes);
             tokio::task::coop::consume_budget().await;
         }
-        self.heartbeat_proxy.send(held, gone, false).await;
+        self.heartbeat_proxy.send(changes, RemovalCause::ConnectionLost).await;
         has_instances
     }
 
+    /// Sends a health check to each client one of whose addresses another connection claims too.
     async fn probe_disputed_clients(&self) {
         loop {
             for id in self.naming.parts.distro.clients().doubted().await {
                 let session = self.open.lock().sessions.get(&id).cloned();
-                if let Some(session) = session.filter(|_| !is_broken(Flaw::NeverConfirms)) {
-                    session.doubt();
+                // The simulator plants this bug to prove that its checks notice it.
+                if is_broken(Flaw::NeverConfirms) {
+                    continue;
+                }
+                if let Some(session) = session {
+                    session.start_probe();
                 }
             }
         }
