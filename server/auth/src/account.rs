@@ -88,18 +88,19 @@ impl Account {
         if self.is_admin {
             return true;
         }
-        let name = resource::namespace(namespace);
-        self.permissions_in(Some(name)).any(|permission| {
-            if resource::is_match(resource::namespace_part(&permission.pattern), name) {
+        // In patterns, the default namespace is the empty text, and not `public`.
+        let namespace = resource::namespace(namespace);
+        self.permissions_in(Some(namespace)).any(|permission| {
+            if resource::is_match(resource::namespace_part(&permission.pattern), namespace) {
                 return true;
             }
-            self.allows_regex && permission.regex.covers_any_in(&permission.pattern, namespace)
+            self.allows_regex && permission.regex_covers_any_in(namespace)
         })
     }
 
     /// Whether the user may access a resource.
     pub(crate) fn may(&self, resource: &str, action: Action) -> bool {
-        if self.is_limited_to_data && resource::split(resource).is_none() {
+        if self.is_limited_to_data && !resource::is_namespaced(resource) {
             return false;
         }
         if self.is_admin {
@@ -116,7 +117,7 @@ impl Account {
             if resource::covers(&permission.pattern, resource) {
                 return true;
             }
-            self.allows_regex && permission.regex.covers(&permission.pattern, resource)
+            self.allows_regex && permission.regex_covers(resource)
         })
     }
 
@@ -128,7 +129,7 @@ impl Account {
         if self.is_admin {
             return true;
         }
-        let all = resource::of(namespace, "", kind, "");
+        let all = resource::all_of(kind, namespace);
         let mut permissions = self.permissions_to(action, Some(resource::namespace_part(&all)));
         permissions.any(|permission| resource::covers(&permission.pattern, &all))
     }
@@ -143,10 +144,9 @@ impl Account {
             if resource::can_cover(pattern, kind, namespace) {
                 return true;
             }
+            // Reading the pattern as a regular expression can only add namespaces. The kind is always read literally.
             let Some(namespace) = namespace else { return false };
-            self.allows_regex
-                && resource::can_cover(pattern, kind, None)
-                && permission.regex.covers_any_in(pattern, namespace)
+            self.allows_regex && resource::can_cover(pattern, kind, None) && permission.regex_covers_any_in(namespace)
         })
     }
 
@@ -158,6 +158,7 @@ impl Account {
         let mut patterns = self.permissions_to(action, None).map(|permission| &permission.pattern);
         let Some(pattern) = patterns.find(|pattern| permission_regex::looks_like_regex(pattern)) else { return };
         if REGEX_WARNING_LIMIT.is_due() {
+            // This is the line of the settings that allows regular expressions, and nothing else.
             let setting = Allowance::RegexPermissions.line(&[]);
             warn!(
                 "refused: the permission {pattern:?} of the user {user:?} is a regular expression, but only the \

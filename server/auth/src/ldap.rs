@@ -303,7 +303,7 @@ struct LoginAttempt<'a> {
 
 impl directory::LoginContext for LoginAttempt<'_> {
     async fn wait_for_throttle(&self, dn: &str) -> bool {
-        self.auth.passwords.delay_attempt(&throttle_name(dn), self.caller).await.is_ok()
+        self.auth.passwords.count_attempt_and_wait(&throttle_name(dn), self.caller).await.is_ok()
     }
 
     fn existing_spellings(&self, names: &[String]) -> Vec<String> {

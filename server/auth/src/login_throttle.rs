@@ -88,14 +88,14 @@ impl LoginThrottle {
         })
     }
 
-    /// Records a successful login. If the attempt was counted by [`LoginThrottle::schedule`], it no longer counts.
-    pub(crate) fn record_success(&self, key: ThrottleKey, was_counted: bool) {
-        self.with_attempts(key, |attempts| {
-            attempts.has_logged_in = true;
-            if was_counted {
-                attempts.count = attempts.count.saturating_sub(1);
-            }
-        });
+    /// Records a successful login.
+    pub(crate) fn record_success(&self, key: ThrottleKey) {
+        self.with_attempts(key, |attempts| attempts.has_logged_in = true);
+    }
+
+    /// Takes back an attempt that [`LoginThrottle::schedule`] has counted, because its password was right.
+    pub(crate) fn refund_attempt(&self, key: ThrottleKey) {
+        self.with_attempts(key, |attempts| attempts.count = attempts.count.saturating_sub(1));
     }
 
     fn with_attempts<T>(&self, key: ThrottleKey, work: impl FnOnce(&mut LoginAttempts) -> T) -> T {

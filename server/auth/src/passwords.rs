@@ -91,24 +91,30 @@ impl PasswordChecker {
         let digest = self.digest(hash.unwrap_or(DEFAULT_HASH), password);
         let may_skip_delay = self.throttle.may_skip_delay(key);
         if may_skip_delay && hash.is_some() && self.was_verified(user, digest) {
-            self.throttle.record_success(key, false);
+            self.throttle.record_success(key);
             return Ok(true);
         }
 
-        // Of several simultaneous logins with the same password, only one is counted and computed.
+        // Of several simultaneous logins with the same password, only one runs this check and is counted. The others get its result.
         let mut was_counted = false;
         let check = async || {
-            self.delay_attempt(user, caller).await?;
+            self.count_attempt_and_wait(user, caller).await?;
             was_counted = true;
             self.compare_with_hash(user, hash, password, caller).await
         };
-        let is_right = *self.running_check(user, digest).get_or_try_init(check).await?;
-        if is_right {
-            self.throttle.record_success(key, was_counted);
+        let shared_result = self.running_check(user, digest);
+        let is_right = *shared_result.get_or_try_init(check).await?;
+        if !is_right {
+            return Ok(false);
         }
-        Ok(is_right)
+        self.throttle.record_success(key);
+        if was_counted {
+            self.throttle.refund_attempt(key);
+        }
+        Ok(true)
     }
 
+    /// Computes whether a password matches the hash, and caches a match.
     async fn compare_with_hash(
         &self,
         user: &str,
@@ -120,6 +126,7 @@ impl PasswordChecker {
         // The password of an unknown user is hashed too, so that the response time does not reveal which users exist.
         let hash = hash.unwrap_or(DEFAULT_HASH).to_owned();
         let digest = self.digest(&hash, password);
+        // A throttled caller has not used the cache yet, and another login may have filled it during the delay.
         if user_exists && self.was_verified(user, digest) {
             return Ok(true);
         }
@@ -137,7 +144,7 @@ impl PasswordChecker {
     }
 
     /// Counts an attempt as a wrong password, and waits until the throttle lets it be checked.
-    pub(crate) async fn delay_attempt(&self, user: &str, caller: Asker) -> Result<(), Denied> {
+    pub(crate) async fn count_attempt_and_wait(&self, user: &str, caller: Asker) -> Result<(), Denied> {
         let key = self.throttle.key(user, caller.address);
         let scheduled = self.throttle.schedule(key).ok_or(Denied::TooManyAttempts)?;
         tokio::time::sleep_until(scheduled).await;
@@ -151,11 +158,14 @@ impl PasswordChecker {
 
     /// Records that the LDAP directory has accepted an attempt that was counted as a wrong password.
     pub(crate) fn record_ldap_success(&self, user: &str, caller: Asker) {
-        self.throttle.record_success(self.throttle.key(user, caller.address), true);
+        let key = self.throttle.key(user, caller.address);
+        self.throttle.record_success(key);
+        self.throttle.refund_attempt(key);
     }
 
     /// Returns the digest of an LDAP login, for which this node has no hash.
     pub(crate) fn ldap_digest(&self, user: &str, password: &str) -> PasswordDigest {
+        // The length keeps the end of the name apart from the beginning of the password.
         self.digest(&format!("{}:{user}", user.len()), password)
     }
 
@@ -189,6 +199,7 @@ impl PasswordChecker {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Denied> {
         let failed = |why: &str| Denied::Failed(why.to_owned());
+        // The slot starts as an empty share of the queue, and waits until it can grow to one computation.
         let mut queue_slot = self.queue.open(caller);
         let has_slot = queue_slot.grow_within(1, QUEUE_WAIT_MAX).await;
         if !has_slot {
@@ -200,12 +211,12 @@ impl PasswordChecker {
 
     /// Returns the digest of a password together with its hash, so that a changed hash invalidates the digest.
     fn digest(&self, hash: &str, password: &str) -> PasswordDigest {
-        // Hashes have a fixed length, so different pairs never give the same input.
+        // A hash has a fixed length, and an LDAP name states its length. So different pairs never give the same input.
         self.digest_key.mac().chain_update(hash).chain_update(password).finalize().into_bytes().into()
     }
 }
 
-/// Whether BCrypt takes this text for the default password.
+/// Whether this is the default password, which equals the name of the default user. Anything after a zero byte is ignored.
 pub(crate) fn is_default_password(password: &str) -> bool {
     // BCrypt repeats a password with a zero byte after it, so "nacos\0nacos" has the same hash as "nacos".
     password.split('\0').next() == Some(DEFAULT_USER)

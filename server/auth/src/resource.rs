@@ -84,7 +84,7 @@ pub fn of_lock(key: &str) -> String {
 }
 
 /// Returns the name of a resource. With an empty name, it stands for all resources of the kind in the namespace.
-pub(crate) fn of(namespace_id: &str, group: &str, kind: ResourceKind, name: &str) -> String {
+fn of(namespace_id: &str, group: &str, kind: ResourceKind, name: &str) -> String {
     // The first colon ends the namespace, and the first slash ends the kind. So neither may occur earlier.
     let namespace = namespace(namespace_id).replace(':', "%3A");
     let kind = kind.word();
@@ -100,8 +100,18 @@ pub(crate) fn namespace_part(resource: &str) -> &str {
     resource.split(':').next().unwrap_or_default()
 }
 
+/// Returns the resource that stands for all resources of a kind in a namespace, such as `dev:*:config/*`.
+pub(crate) fn all_of(kind: ResourceKind, namespace_id: &str) -> String {
+    of(namespace_id, "", kind, "")
+}
+
+/// Whether a resource belongs to a namespace. The resources with fixed names do not.
+pub(crate) fn is_namespaced(resource: &str) -> bool {
+    split(resource).is_some()
+}
+
 /// The three parts of the name of a resource in a namespace.
-pub(crate) struct ResourceParts<'a> {
+struct ResourceParts<'a> {
     namespace: &'a str,
     group: &'a str,
     /// `KIND/NAME`.
@@ -109,7 +119,7 @@ pub(crate) struct ResourceParts<'a> {
 }
 
 /// Splits the name of a resource. Returns `None` for a resource that is in no namespace.
-pub(crate) fn split(resource: &str) -> Option<ResourceParts<'_>> {
+fn split(resource: &str) -> Option<ResourceParts<'_>> {
     let (namespace, rest) = resource.split_once(':')?;
     let (group_and_kind, _name) = rest.split_once('/')?;
     let (group, _kind) = group_and_kind.rsplit_once(':')?;

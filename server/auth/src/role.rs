@@ -13,8 +13,8 @@ pub(crate) struct Permission {
     pub(crate) pattern: Arc<str>,
     /// `r`, `w` or `rw`.
     pub(crate) action: Arc<str>,
-    /// The same pattern as a regular expression.
-    pub(crate) regex: PermissionRegex,
+    /// Caches the pattern as a regular expression, which is compiled at its first use. Comparisons ignore this field.
+    regex: PermissionRegex,
 }
 
 impl Permission {
@@ -33,6 +33,17 @@ impl Permission {
         if namespace.contains('*') { None } else { Some(namespace) }
     }
 
+    /// Whether the pattern, read as a regular expression, matches a resource.
+    pub(crate) fn regex_covers(&self, resource: &str) -> bool {
+        self.regex.covers(&self.pattern, resource)
+    }
+
+    /// Whether the pattern, read as a regular expression, can match any resource in a namespace.
+    pub(crate) fn regex_covers_any_in(&self, namespace: &str) -> bool {
+        self.regex.covers_any_in(&self.pattern, namespace)
+    }
+
+    /// `None` sorts first, so the permissions with a star in their namespace come before all others.
     fn sort_key(&self) -> (Option<&str>, &str, &str) {
         (self.namespace(), &self.pattern, &self.action)
     }
@@ -71,14 +82,20 @@ impl Role {
 
     /// Returns the permissions whose pattern can match this namespace. Without a namespace, it returns all permissions.
     pub(crate) fn permissions_in<'a>(&'a self, namespace: Option<&'a str>) -> impl Iterator<Item = &'a Permission> {
-        let wants_all = namespace.is_none();
-        let leading =
-            self.permissions.iter().take_while(move |permission| wants_all || permission.namespace().is_none());
+        let star_count = self.permissions.iter().take_while(|permission| permission.namespace().is_none()).count();
+        let (with_star, others) = self.permissions.split_at(star_count);
+        let matching = match namespace {
+            None => others,
+            Some(namespace) => self.permissions_of_exactly(namespace),
+        };
+        with_star.iter().chain(matching)
+    }
 
-        let first_index = namespace.and_then(|namespace| self.first_index.get(namespace));
-        let from_first = self.permissions.iter().skip(first_index.copied().unwrap_or(self.permissions.len()));
-        let of_namespace = from_first.take_while(move |permission| permission.namespace() == namespace);
-        leading.chain(of_namespace)
+    fn permissions_of_exactly(&self, namespace: &str) -> &[Permission] {
+        let Some(first_index) = self.first_index.get(namespace) else { return &[] };
+        let from_first = &self.permissions[*first_index..];
+        let count = from_first.iter().take_while(|permission| permission.namespace() == Some(namespace)).count();
+        &from_first[..count]
     }
 }
 

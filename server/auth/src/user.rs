@@ -96,7 +96,7 @@ impl User {
         if self.may_some(kind, namespace, action) {
             return Ok(());
         }
-        let all_of_kind = resource::of(namespace.unwrap_or("*"), "", kind, "");
+        let all_of_kind = resource::all_of(kind, namespace.unwrap_or("*"));
         Err(self.deny(&all_of_kind, action))
     }
 

@@ -284,7 +284,7 @@ impl Outbox {
     /// Calls `write`, which puts the list of a service into a response.
     ///
     /// Some SDKs replace the pushed list by that of a response. So the next push is sent even if it equals the last one.
-    pub(crate) fn respond_with_list(&self, service: &ServiceId, write: impl FnOnce()) {
+    pub(crate) fn note_list_in_response(&self, service: &ServiceId, write: impl FnOnce()) {
         let mut state = self.state.lock();
         let Some(last) = state.lists.get_mut(service) else {
             drop(state);

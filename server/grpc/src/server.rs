@@ -209,7 +209,7 @@ async fn serve_calls(established: EstablishedConnection, read_limit: &ReadLimit,
             send_if_pending(polled, &write_buffer, context)
         });
         let Ok(Some(call)) = next.await else { return };
-        let is_within_limit = limits.count_call(begins_burst);
+        let is_within_limit = limits.charge_call(begins_burst);
         if !is_within_limit {
             client.disconnect("the caller's address has too many concurrent calls");
             return;

@@ -135,7 +135,7 @@ struct SearchResult {
 
 impl SharedSearch {
     /// Returns the keys that match now, and marks the present revision of the names as seen.
-    pub(crate) fn current_keys(&self, node: &Node, revision: &mut watch::Receiver<u64>) -> Arc<MatchedKeys> {
+    pub(crate) fn refresh_keys(&self, node: &Node, revision: &mut watch::Receiver<u64>) -> Arc<MatchedKeys> {
         let revision = *revision.borrow_and_update();
         let mut cached = self.cached.lock();
         if let Some(result) = &*cached

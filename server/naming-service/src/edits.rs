@@ -29,6 +29,7 @@ const REPLICATION_MAX: Duration = Duration::from_millis(300);
 #[derive(Debug, Clone, Default)]
 #[allow(missing_docs, reason = "the fields of `Instance`")]
 pub struct InstanceEdit {
+    /// `Some(None)` sets the metadata to JSON `null`, which only HTTP v1 requests.
     pub metadata: Option<Option<Metadata>>,
     pub app: Option<SmolStr>,
     pub weight: Option<f64>,

@@ -135,9 +135,9 @@ impl NamingService {
         self.require_started().await?;
         let rules = self.rules();
         let owner = self.other_owner(&id.name);
-        let Some(connection) = given.connection().filter(|_| self.accepts_typed_writes(&rules, owner.as_deref()))
-        else {
-            return self.deregister(id, given).await;
+        let connection = match given.connection() {
+            Some(connection) if self.accepts_typed_writes(&rules, owner.as_deref()) => connection,
+            _ => return self.deregister(id, given).await,
         };
         let action = Action::Deregister { key: given.key(), connection: connection.clone(), is_asking };
         self.apply_at_owner(&rules, id, action).await

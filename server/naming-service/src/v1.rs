@@ -26,7 +26,7 @@ pub const BEAT: &str = "/v1/ns/instance/beat";
 pub const UNKNOWN_INSTANCE: i64 = 20_404;
 
 const FORM: &str = "application/x-www-form-urlencoded;charset=UTF-8";
-/// Size from which on parameters are sent as a form body. Official members accept 512 KiB in a query only if they were
+/// The size from which a write is too large for a batch, and its parameters are sent as a form body. Official members accept 512 KiB in a query only if they were
 /// started with `--server.max-http-header-size=524288`, as the official scripts do. Without that flag the limit is
 /// 8 KiB, and a larger write is lost.
 pub(crate) const QUERY_BYTES_MAX: usize = 4096;
@@ -59,7 +59,8 @@ pub const fn endpoint(kind: Kind) -> (&'static str, &'static str) {
     }
 }
 
-/// Encodes parameters as an official node does. Fixed values replace the client's `encoding` and `nofix`.
+/// Encodes parameters as a Nacos node does when it forwards a request. Nacos always ends the query with `encoding=UTF-8&nofix=1`, so
+/// the client's own parameters with those names are dropped.
 pub fn query<'a>(params: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let mut text = String::with_capacity(256);
     for (name, value) in params.filter(|(name, _)| !matches!(*name, "nofix" | "encoding")) {
@@ -70,7 +71,9 @@ pub fn query<'a>(params: impl Iterator<Item = (&'a str, &'a str)>) -> String {
 }
 
 impl NamingService {
-    /// Sends a write of an ephemeral instance in a batch. Returns `None` if the write must be sent alone.
+    /// Sends a write of an ephemeral instance in a batch, and returns the status and the body of its response.
+    ///
+    /// Returns `None` if the write was not applied and must be sent alone: it is large, or the owner does not accept batches.
     pub async fn send_in_batch(
         &self,
         owner: &str,
@@ -106,7 +109,7 @@ impl NamingService {
         self.parts.distro.client().forward(method, owner, &path, &headers, body).await
     }
 
-    /// Encodes a write and sends it. A persistent one goes alone, because a batch would wait until it is committed.
+    /// Encodes a write and sends it. A persistent one goes alone, because its whole batch would wait for its Raft commit.
     pub(crate) async fn send(
         &self,
         owner: &str,
@@ -203,7 +206,9 @@ struct BeatResponse {
 
 bean!(BeatResponse = BeatResponse::default(); "code" => code, "clientBeatInterval" => interval);
 
-/// Parses the owner's response to a heartbeat. `None` if it says that it does not know the instance.
+/// Parses the owner's response to a heartbeat. Returns `None` if the owner does not know the instance.
+///
+/// Any other body counts as a successful heartbeat, even if it is no JSON, because its status was 200.
 pub(crate) fn beat_answer(body: &[u8]) -> Option<BeatAnswer> {
     let BeatResponse { code, interval } = jackson::read_bytes(body).unwrap_or_default();
     if code == UNKNOWN_INSTANCE {

@@ -83,7 +83,7 @@ enum ResponseField<'a> {
 
 impl From<AiError> for RequestError {
     fn from(error: AiError) -> Self {
-        error.convert(|code, cause| RequestError::regular(code.status, cause))
+        error.convert(|code, cause| RequestError::in_regular_response(code.status, cause))
     }
 }
 
@@ -91,7 +91,8 @@ impl ClientRequest<'_> {
     /// Authenticates the request, and parses its fields.
     async fn fields_and_user<T: DeserializeOwned>(&self) -> Result<(T, Option<User>), RequestError> {
         let user = self.user().await?;
-        let fields = json::parse(self.json).map_err(|error| RequestError::regular(INVALID_PARAM, error.to_string()))?;
+        let fields = json::parse(self.json)
+            .map_err(|error| RequestError::in_regular_response(INVALID_PARAM, error.to_string()))?;
         Ok((fields, user))
     }
 
@@ -110,7 +111,7 @@ impl ClientRequest<'_> {
         namespace: &'a str,
     ) -> Result<Registries<'a>, RequestError> {
         let node = &self.client.node;
-        let state = node.ai_state().map_err(|why| RequestError::regular(NOT_IMPLEMENTED, why))?;
+        let state = node.ai_state().map_err(|why| RequestError::in_regular_response(NOT_IMPLEMENTED, why))?;
         Ok(Registries::new(configs(self.client)?, &node.naming, state, requester, namespace)?)
     }
 
@@ -126,7 +127,7 @@ impl ClientRequest<'_> {
             DEREGISTER => self.client.session.deregister(service, instances.into_iter().next()).await,
             other => {
                 let why = format!("parameter `type` should be {REGISTER} or {DEREGISTER}, but was {other}");
-                return Err(RequestError::regular(INVALID_PARAM, why));
+                return Err(RequestError::in_regular_response(INVALID_PARAM, why));
             }
         }
         Ok(())
@@ -134,7 +135,8 @@ impl ClientRequest<'_> {
 }
 
 fn required<'a>(parameter: &str, value: &'a str) -> Result<&'a str, RequestError> {
-    let missing = || RequestError::regular(INVALID_PARAM, format!("parameters `{parameter}` can't be empty or null"));
+    let missing =
+        || RequestError::in_regular_response(INVALID_PARAM, format!("parameters `{parameter}` can't be empty or null"));
     if value.trim().is_empty() { Err(missing()) } else { Ok(value) }
 }
 
@@ -142,7 +144,10 @@ pub(super) async fn release_server(request: ClientRequest<'_>) -> HandlerResult 
     let (fields, user): (McpServerRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     if fields.create_draft {
-        return Err(RequestError::regular(NOT_IMPLEMENTED, "Tandem does not support drafts of MCP servers"));
+        return Err(RequestError::in_regular_response(
+            NOT_IMPLEMENTED,
+            "Tandem does not support drafts of MCP servers",
+        ));
     }
     let id = registries.release_mcp_server(fields.release, &source(&request, user.as_ref())).await?;
     Ok(success_with(&ResponseField::McpId(id)))
@@ -152,7 +157,9 @@ pub(super) async fn query_server(request: ClientRequest<'_>) -> HandlerResult {
     let (fields, user): (McpServerRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     match registries.mcp_server("", required("mcpName", &fields.mcp_name)?, &fields.version).await {
-        Err(AiError::Refused(NO_SERVER_VERSION, cause)) => Err(RequestError::thrown(NO_SERVER_VERSION.status, cause)),
+        Err(AiError::Refused(NO_SERVER_VERSION, cause)) => {
+            Err(RequestError::as_error_response(NO_SERVER_VERSION.status, cause))
+        }
         found => Ok(success_with(&ResponseField::McpServerDetailInfo(json::without_nulls(&found?)))),
     }
 }
@@ -172,7 +179,7 @@ pub(super) async fn release_card(request: ClientRequest<'_>) -> HandlerResult {
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     let card = fields
         .agent_card
-        .ok_or_else(|| RequestError::regular(INVALID_PARAM, "parameters `agentCard` can't be null"))?;
+        .ok_or_else(|| RequestError::in_regular_response(INVALID_PARAM, "parameters `agentCard` can't be null"))?;
     let registration_type =
         fields.registration_type.as_deref().filter(|it| !it.is_empty()).unwrap_or(agent::BY_SERVICE);
     registries.release_agent(card, registration_type, fields.set_as_latest, &source(&request, user.as_ref())).await?;
@@ -203,7 +210,10 @@ pub(super) async fn agent_endpoint_batch(request: ClientRequest<'_>) -> HandlerR
     let (fields, user): (AgentRequest, _) = request.fields_and_user().await?;
     let registries = request.registries(user.as_ref(), &fields.namespace_id)?;
     if fields.endpoints.len() > LIST_MAX {
-        return Err(RequestError::regular(INVALID_PARAM, format!("a batch has at most {LIST_MAX} endpoints")));
+        return Err(RequestError::in_regular_response(
+            INVALID_PARAM,
+            format!("a batch has at most {LIST_MAX} endpoints"),
+        ));
     }
     let name = required("agentName", &fields.agent_name)?;
     let (service, instances) = registries.agent_endpoints(name, fields.endpoints)?;
@@ -226,7 +236,7 @@ pub(super) async fn query_prompt(request: ClientRequest<'_>) -> HandlerResult {
     let entry = registries.entry(Kind::Prompt, required("promptKey", &prompt_key)?).await?;
     let version = entry.served(Choice { version: &version, label: &label })?;
     if version.md5 == md5 {
-        return Err(RequestError::regular(NOT_MODIFIED, "prompt data is up to date"));
+        return Err(RequestError::in_regular_response(NOT_MODIFIED, "prompt data is up to date"));
     }
     let respond =
         |content| success_with(&ResponseField::PromptInfo(entry.shown_prompt(version, content).without_nulls()));

@@ -26,7 +26,8 @@ pub(super) struct ClientRequest<'a> {
 impl ClientRequest<'_> {
     /// Parses the JSON of the request, as leniently as the Java library Jackson does.
     pub(super) fn fields<'de, T: Jackson<'de>>(&'de self) -> Result<T, RequestError> {
-        jackson::read_bytes(self.json).map_err(|error| RequestError::regular(INVALID_PARAM, error.to_string()))
+        jackson::read_bytes(self.json)
+            .map_err(|error| RequestError::in_regular_response(INVALID_PARAM, error.to_string()))
     }
 
     /// Returns the value of a header, unless it is missing or empty.

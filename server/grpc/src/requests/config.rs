@@ -106,11 +106,14 @@ impl ConfigRequest {
 /// Returns the configuration service, unless this node cannot serve current configurations.
 pub(super) fn configs(client: &Client) -> Result<&Arc<Configs>, RequestError> {
     if client.node.has_stale_configs() {
-        return Err(RequestError::regular(SERVER_ERROR, "this node is behind the other members; use another node"));
+        return Err(RequestError::in_regular_response(
+            SERVER_ERROR,
+            "this node is behind the other members; use another node",
+        ));
     }
     match client.node.configs.get() {
         Some(configs) if client.node.serves_configs() => Ok(configs),
-        _ => Err(RequestError::regular(SERVER_ERROR, "this node serves no configurations")),
+        _ => Err(RequestError::in_regular_response(SERVER_ERROR, "this node serves no configurations")),
     }
 }
 
@@ -143,7 +146,7 @@ pub(super) async fn query(request: ClientRequest<'_>) -> HandlerResult {
         );
     }
     let Some(Served { file_type, version: Some((kind, release, content)) }) = served else {
-        return Err(RequestError::regular(NOT_FOUND, "config data not exist"));
+        return Err(RequestError::in_regular_response(NOT_FOUND, "config data not exist"));
     };
     let mut json = success();
     let quoted = configs.quoted(&release, &content);
@@ -190,7 +193,7 @@ pub(super) async fn publish(request: ClientRequest<'_>) -> HandlerResult {
     fields.check_characters()?;
     let additions = fields.additions.unwrap_or_default();
     if !java::is_blank(&additions.gray_name) || !java::is_blank(&additions.gray_rule) {
-        return Err(RequestError::regular(
+        return Err(RequestError::in_regular_response(
             INVALID_PARAM,
             "a gray release is not supported here: use /v3/admin/cs/config/gray",
         ));
@@ -215,7 +218,7 @@ pub(super) async fn publish(request: ClientRequest<'_>) -> HandlerResult {
             data_key: additions.data_key.filter(|key| !java::is_blank(key)),
         },
     };
-    publication.check().map_err(|error| RequestError::regular(INVALID_PARAM, error.to_string()))?;
+    publication.check().map_err(|error| RequestError::in_regular_response(INVALID_PARAM, error.to_string()))?;
     configs(request.client)?
         .for_requester(request.requester(user.as_ref()))
         .publish(&publication, &source(&request, user.as_ref()))
@@ -229,7 +232,7 @@ pub(super) async fn remove(request: ClientRequest<'_>) -> HandlerResult {
     let user = request.user().await?;
     validate::tag(&fields.tag)?;
     if !java::is_blank(&fields.cas_md5) {
-        return Err(RequestError::regular(INVALID_PARAM, validate::NO_CONDITIONAL_DELETION));
+        return Err(RequestError::in_regular_response(INVALID_PARAM, validate::NO_CONDITIONAL_DELETION));
     }
     let key = fields.key()?;
     let configs = configs(request.client)?.for_requester(request.requester(user.as_ref()));
@@ -292,7 +295,7 @@ pub(super) async fn listen(request: ClientRequest<'_>) -> HandlerResult {
         let probe = Probe::from([(key, context.md5.as_str().into())]);
         // The wait begins before the MD5 is compared, so that no change falls between the two.
         let Some(waiting) = configs.polls.wait(Protocol::Grpc, &probe, address, &labels, client.asker) else {
-            return Err(RequestError::regular(SERVER_ERROR, "too many listeners are waiting"));
+            return Err(RequestError::in_regular_response(SERVER_ERROR, "too many listeners are waiting"));
         };
         if !configs.outdated(&probe, address, &labels).is_empty() {
             changed.push(context);

@@ -45,11 +45,11 @@ impl RequestError {
         RequestError { form: ErrorForm::Port, code, message: message.to_owned() }
     }
 
-    pub(super) fn thrown(code: u16, message: impl Into<String>) -> Self {
+    pub(super) fn as_error_response(code: u16, message: impl Into<String>) -> Self {
         RequestError { form: ErrorForm::Thrown, code, message: message.into() }
     }
 
-    pub(super) fn regular(code: u16, message: impl Into<String>) -> Self {
+    pub(super) fn in_regular_response(code: u16, message: impl Into<String>) -> Self {
         RequestError { form: ErrorForm::Regular, code, message: message.into() }
     }
 }
@@ -57,11 +57,11 @@ impl RequestError {
 impl From<NamingError> for RequestError {
     fn from(error: NamingError) -> Self {
         match &error {
-            NamingError::Illegal(message) => RequestError::regular(INVALID_PARAM, message),
-            NamingError::Nacos(code @ ..SERVER_ERROR, message) => RequestError::regular(*code, message),
-            NamingError::Nacos(code, message) => RequestError::thrown(*code, message),
-            NamingError::NeedsConsensus(_) => RequestError::thrown(SERVER_ERROR, error.to_string()),
-            NamingError::Internal(_) => RequestError::regular(SERVER_ERROR, error.to_string()),
+            NamingError::Illegal(message) => RequestError::in_regular_response(INVALID_PARAM, message),
+            NamingError::Nacos(code @ ..SERVER_ERROR, message) => RequestError::in_regular_response(*code, message),
+            NamingError::Nacos(code, message) => RequestError::as_error_response(*code, message),
+            NamingError::NeedsConsensus(_) => RequestError::as_error_response(SERVER_ERROR, error.to_string()),
+            NamingError::Internal(_) => RequestError::in_regular_response(SERVER_ERROR, error.to_string()),
         }
     }
 }
@@ -70,12 +70,12 @@ impl From<Rejection> for RequestError {
     fn from(rejection: Rejection) -> Self {
         match rejection {
             Rejection::Parameter(message) => {
-                RequestError::regular(INVALID_PARAM, format!("Param check invalid:{message}"))
+                RequestError::in_regular_response(INVALID_PARAM, format!("Param check invalid:{message}"))
             }
             Rejection::Instance(_) | Rejection::WatchKind(_) => {
-                RequestError::thrown(INVALID_PARAM, rejection.to_string())
+                RequestError::as_error_response(INVALID_PARAM, rejection.to_string())
             }
-            Rejection::MixedCluster(message) => RequestError::regular(INVALID_PARAM, message),
+            Rejection::MixedCluster(message) => RequestError::in_regular_response(INVALID_PARAM, message),
             Rejection::Failed(error) => error.into(),
         }
     }
@@ -84,14 +84,14 @@ impl From<Rejection> for RequestError {
 impl From<Denied> for RequestError {
     fn from(denied: Denied) -> Self {
         let code = if denied.is_undecided() { SERVER_ERROR } else { NO_RIGHT };
-        RequestError::regular(code, denied.to_string())
+        RequestError::in_regular_response(code, denied.to_string())
     }
 }
 
 impl From<ConfigError> for RequestError {
     fn from(error: ConfigError) -> Self {
         let code = if matches!(error, ConfigError::Illegal(_)) { INVALID_PARAM } else { SERVER_ERROR };
-        RequestError::regular(code, error.to_string())
+        RequestError::in_regular_response(code, error.to_string())
     }
 }
 

@@ -34,19 +34,21 @@ const WATCHES_MAX: usize = 100;
 const BATCH_SIZE: usize = 100;
 /// A watch sends nothing while this many pushes to the client are unacknowledged.
 const PENDING_MAX: usize = 32;
+/// How often a watch checks whether it may send again.
+const PENDING_POLL_PERIOD: Duration = Duration::from_millis(20);
 /// The time between two searches while names keep changing. All watches wake at the same moment, so one search serves them all.
 const SEARCH_PERIOD: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Default)]
 struct FuzzyWatchRequest {
     pattern: String,
-    kind: String,
+    operation: String,
     received: BoundedList<String>,
     is_initializing: bool,
 }
 
 bean!(FuzzyWatchRequest = FuzzyWatchRequest::default();
-    "groupKeyPattern" => pattern, "watchType" => kind, "receivedGroupKeys" => received,
+    "groupKeyPattern" => pattern, "watchType" => operation, "receivedGroupKeys" => received,
     "initializing" => is_initializing, "isInitializing" => is_initializing);
 
 /// The request types, field names and values that differ between the watches of services and of configurations.
@@ -57,16 +59,16 @@ struct MessageVocabulary {
     /// The request type of a single change.
     change: &'static str,
     /// The name of the field with the key.
-    key: &'static str,
+    key_field: &'static str,
     /// The name of the field with the type of a single change.
-    change_type: &'static str,
+    change_type_field: &'static str,
     /// The type of change for a key in a batch.
-    added: &'static str,
+    added_in_batch: &'static str,
     /// The type of change for a key that is added after the synchronisation.
-    created: &'static str,
+    added_later: &'static str,
     removed: &'static str,
     /// The value of both `currentBatch` and `totalBatch` in the message that ends a synchronisation.
-    last_batch: usize,
+    finish_batch_number: usize,
 }
 
 fn vocabulary_of(kind: WatchKind) -> &'static MessageVocabulary {
@@ -75,23 +77,23 @@ fn vocabulary_of(kind: WatchKind) -> &'static MessageVocabulary {
             module: "naming",
             synchronisation: "NamingFuzzyWatchSyncRequest",
             change: "NamingFuzzyWatchChangeNotifyRequest",
-            key: "serviceKey",
-            change_type: "changedType",
-            added: "ADD_SERVICE",
-            created: "ADD_SERVICE",
+            key_field: "serviceKey",
+            change_type_field: "changedType",
+            added_in_batch: "ADD_SERVICE",
+            added_later: "ADD_SERVICE",
             removed: "DELETE_SERVICE",
-            last_batch: 1,
+            finish_batch_number: 1,
         },
         WatchKind::Configs => &MessageVocabulary {
             module: "config",
             synchronisation: "ConfigFuzzyWatchSyncRequest",
             change: "ConfigFuzzyWatchChangeNotifyRequest",
-            key: "groupKey",
-            change_type: "changeType",
-            added: "ADD_CONFIG",
-            created: "CONFIG_CHANGED",
+            key_field: "groupKey",
+            change_type_field: "changeType",
+            added_in_batch: "ADD_CONFIG",
+            added_later: "CONFIG_CHANGED",
             removed: "DELETE_CONFIG",
-            last_batch: 0,
+            finish_batch_number: 0,
         },
     }
 }
@@ -113,26 +115,29 @@ pub(super) async fn watch(request: ClientRequest<'_>, kind: WatchKind) -> Handle
     let client = request.client;
     let Some(pattern) = WatchPattern::parse(kind, &fields.pattern) else {
         let why = "a pattern must have the form namespace>>group>>name, and at most 2048 bytes";
-        return Err(RequestError::regular(INVALID_PARAM, why));
+        return Err(RequestError::in_regular_response(INVALID_PARAM, why));
     };
-    match fields.kind.as_str() {
-        "WATCH" => request.check_permission(&pattern.resource(), Action::Read).await?,
-        "CANCEL_WATCH" => {
-            client.remove_watch(&pattern);
-            return Ok(success());
-        }
-        other => return Err(RequestError::regular(INVALID_PARAM, format!("Unsupported request type {other}"))),
-    };
+    if fields.operation == "CANCEL_WATCH" {
+        client.remove_watch(&pattern);
+        return Ok(success());
+    }
+    if fields.operation != "WATCH" {
+        return Err(RequestError::in_regular_response(
+            INVALID_PARAM,
+            format!("Unsupported request type {}", fields.operation),
+        ));
+    }
+    request.check_permission(&pattern.resource(), Action::Read).await?;
     let mut revision = match kind {
         WatchKind::Services => client.node.naming.read().names_revision(),
         WatchKind::Configs => config::configs(client)?.cache.names_revision(),
     };
-    let too_many_patterns = || RequestError::regular(TOO_MANY_PATTERNS, "fuzzy watch pattern over limit");
+    let too_many_patterns = || RequestError::in_regular_response(TOO_MANY_PATTERNS, "fuzzy watch pattern over limit");
     if client.count_other_watches(&pattern) >= WATCHES_MAX {
         return Err(too_many_patterns());
     }
     let search = client.patterns.search_for(&pattern).ok_or_else(too_many_patterns)?;
-    let keys = search.current_keys(&client.node, &mut revision);
+    let keys = search.refresh_keys(&client.node, &mut revision);
     let is_truncated = keys.len() == MATCHES_MAX;
     let watcher = FuzzyWatcher { client: Arc::downgrade(client), words: vocabulary_of(kind), search, revision };
     let task = tasks::spawn(async {
@@ -141,7 +146,10 @@ pub(super) async fn watch(request: ClientRequest<'_>, kind: WatchKind) -> Handle
     client.add_watch(pattern, AbortOnDropHandle::new(task));
     // The watch runs in spite of this error, with the keys that fit.
     if is_truncated {
-        return Err(RequestError::regular(TOO_MANY_MATCHES, "fuzzy watch pattern matched count over limit"));
+        return Err(RequestError::in_regular_response(
+            TOO_MANY_MATCHES,
+            "fuzzy watch pattern matched count over limit",
+        ));
     }
     Ok(success())
 }
@@ -161,9 +169,9 @@ impl FuzzyWatcher {
         self.synchronise(request, &keys).await?;
         loop {
             self.revision.changed().await.ok()?;
-            let now = self.search.current_keys(&self.client.upgrade()?.node, &mut self.revision);
+            let now = self.search.refresh_keys(&self.client.upgrade()?.node, &mut self.revision);
             for key in now.difference(&keys) {
-                self.send_change(key, self.words.created).await?;
+                self.send_change(key, self.words.added_later).await?;
             }
             self.send_removals(&keys, &now).await?;
             keys = now;
@@ -172,14 +180,16 @@ impl FuzzyWatcher {
     }
 
     async fn synchronise(&self, request: FuzzyWatchRequest, keys: &MatchedKeys) -> Option<()> {
-        let MessageVocabulary { module, synchronisation, key, added, last_batch, .. } = *self.words;
+        let MessageVocabulary { module, synchronisation, key_field, added_in_batch, finish_batch_number, .. } =
+            *self.words;
         let received: MatchedKeys = request.received.0.into_iter().map(Arc::from).collect();
         let new: Vec<_> = keys.difference(&received).collect();
         let message = |sync_type, current_batch, batch: &[&Arc<str>]| SyncMessage {
             module,
             sync_type,
             group_key_pattern: &request.pattern,
-            contexts: batch.iter().map(|name| json!({key: name, "changedType": added})).collect(),
+            // In a batch, both kinds of watches call this field `changedType`.
+            contexts: batch.iter().map(|name| json!({key_field: name, "changedType": added_in_batch})).collect(),
             total_batch: new.len().div_ceil(BATCH_SIZE),
             current_batch,
         };
@@ -191,8 +201,8 @@ impl FuzzyWatcher {
         // Removals are sent one by one, because the Java client treats every service in a batch as added.
         self.send_removals(&received, keys).await?;
         if request.is_initializing {
-            let last = message("FINISH_FUZZY_WATCH_INIT_NOTIFY", last_batch, &[]);
-            self.send(synchronisation, &SyncMessage { total_batch: last_batch, ..last }).await?;
+            let last = message("FINISH_FUZZY_WATCH_INIT_NOTIFY", finish_batch_number, &[]);
+            self.send(synchronisation, &SyncMessage { total_batch: finish_batch_number, ..last }).await?;
         }
         Some(())
     }
@@ -209,18 +219,22 @@ impl FuzzyWatcher {
     }
 
     async fn send_change(&self, name: &str, what: &str) -> Option<()> {
-        let MessageVocabulary { module, change, key, change_type, .. } = *self.words;
-        let fields =
-            json!({"module": module, "syncType": "FUZZY_WATCH_RESOURCE_CHANGED", key: name, change_type: what});
+        let MessageVocabulary { module, change, key_field, change_type_field, .. } = *self.words;
+        let fields = json!({"module": module, "syncType": "FUZZY_WATCH_RESOURCE_CHANGED", key_field: name, change_type_field: what});
         self.send(change, &fields).await
     }
 
-    async fn send(&self, kind: &'static str, fields: &impl Serialize) -> Option<()> {
+    async fn send(&self, request_type: &'static str, fields: &impl Serialize) -> Option<()> {
+        // Each message gets a subject of its own, so that the outbox does not replace one message by the next.
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         while self.client.upgrade()?.outbox.pending_count() >= PENDING_MAX {
-            tokio::time::sleep(SEARCH_PERIOD / 25).await;
+            tokio::time::sleep(PENDING_POLL_PERIOD).await;
         }
-        self.client.upgrade()?.outbox.push(PushSubject::Watch(NUMBER.fetch_add(1, Ordering::Relaxed)), kind, fields);
+        self.client.upgrade()?.outbox.push(
+            PushSubject::Watch(NUMBER.fetch_add(1, Ordering::Relaxed)),
+            request_type,
+            fields,
+        );
         Some(())
     }
 }

@@ -77,23 +77,24 @@ struct LockResult {
 impl LockInstance {
     /// Validates the fields. Returns the owner, if the type of the lock has owners.
     fn checked_owner(&self, node: &Node) -> Result<Option<&str>, RequestError> {
-        let missing = || RequestError::regular(NO_CODE, "lockType or lockKey is null.");
+        let missing = || RequestError::in_regular_response(NO_CODE, "lockType or lockKey is null.");
         let (key, lock_type) = self.key.as_deref().zip(self.lock_type.as_deref()).ok_or_else(missing)?;
         let owner = self.owner.as_deref().unwrap_or_default();
         if [key, lock_type, owner].iter().any(|text| text.len() > KEY_BYTES_MAX) {
             let why = format!("the key, the type or the owner of the lock has more than {KEY_BYTES_MAX} bytes");
-            return Err(RequestError::regular(INVALID_PARAM, why));
+            return Err(RequestError::in_regular_response(INVALID_PARAM, why));
         }
         match lock_type {
             LOCK_TYPE => Ok(None),
-            REENTRANT | NON_REENTRANT if owner.is_empty() => {
-                Err(RequestError::regular(INVALID_PARAM, format!("a lock of the type {lock_type} needs an owner")))
-            }
+            REENTRANT | NON_REENTRANT if owner.is_empty() => Err(RequestError::in_regular_response(
+                INVALID_PARAM,
+                format!("a lock of the type {lock_type} needs an owner"),
+            )),
             REENTRANT | NON_REENTRANT => match node.replication.obstacle_to_lock_owners(node) {
-                Some(why) => Err(RequestError::regular(NOT_IMPLEMENTED, why)),
+                Some(why) => Err(RequestError::in_regular_response(NOT_IMPLEMENTED, why)),
                 None => Ok(Some(owner)),
             },
-            _ => Err(RequestError::regular(NO_CODE, format!("lockType: {lock_type} is not exist."))),
+            _ => Err(RequestError::in_regular_response(NO_CODE, format!("lockType: {lock_type} is not exist."))),
         }
     }
 }
@@ -120,7 +121,7 @@ impl LockAction {
 }
 
 fn unknown_action() -> RequestError {
-    RequestError::regular(NO_CODE, "There is no Handler of such operations!")
+    RequestError::in_regular_response(NO_CODE, "There is no Handler of such operations!")
 }
 
 /// Handles a `LockOperationRequest`.
@@ -128,11 +129,12 @@ pub(super) async fn operation(request: ClientRequest<'_>) -> HandlerResult {
     let client = request.client;
     let node = &client.node;
     if !node.replication.has_locks() {
-        return Err(RequestError::regular(NOT_IMPLEMENTED, "A cluster of Nacos 2.x has no locks."));
+        return Err(RequestError::in_regular_response(NOT_IMPLEMENTED, "A cluster of Nacos 2.x has no locks."));
     }
     let user = request.user().await?;
     let LockOperationRequest { action, lock } = request.fields()?;
-    let lock = lock.ok_or_else(|| RequestError::regular(INVALID_PARAM, "the request has no LockInstance"))?;
+    let lock =
+        lock.ok_or_else(|| RequestError::in_regular_response(INVALID_PARAM, "the request has no LockInstance"))?;
     let action = LockAction::parse(&action).ok_or_else(unknown_action)?;
     let owner = lock.checked_owner(node)?;
     let key = lock.key.as_deref().unwrap_or_default();
@@ -208,7 +210,7 @@ fn update_wait(
         && let Some(wait_ms @ 1..) = wait_ms
     {
         let position = waiters.join(request, Duration::from_millis(wait_ms.unsigned_abs()));
-        return position.map(Some).map_err(|why| RequestError::regular(INVALID_PARAM, why));
+        return position.map(Some).map_err(|why| RequestError::in_regular_response(INVALID_PARAM, why));
     }
     if matches!(action, LockAction::Acquire | LockAction::CancelWait) {
         waiters.leave(request);
@@ -219,7 +221,7 @@ fn update_wait(
 fn lock_error(error: NamingError) -> RequestError {
     match error {
         // After an `ErrorResponse` the Java client would repeat the operation, whose outcome may be unknown.
-        NamingError::Nacos(_, why) => RequestError::regular(SERVER_ERROR, why),
+        NamingError::Nacos(_, why) => RequestError::in_regular_response(SERVER_ERROR, why),
         error => error.into(),
     }
 }

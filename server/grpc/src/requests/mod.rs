@@ -195,7 +195,10 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known_type: bool
     // Once parsed, a list of many small values takes several times the memory of its text. Only a publication needs to be large.
     let bytes_max = client.node.settings.limits.parameter_bytes;
     if kind != config::PUBLISH && received.json.len() > bytes_max {
-        return Err(RequestError::regular(INVALID_PARAM, format!("the request has more than {bytes_max} bytes")));
+        return Err(RequestError::in_regular_response(
+            INVALID_PARAM,
+            format!("the request has more than {bytes_max} bytes"),
+        ));
     }
     let request = ClientRequest { client, info: &info, headers: &received.headers, json: &received.json };
     // The futures are boxed, because the largest takes 16 KiB, which a health check should not have to allocate.
@@ -224,7 +227,7 @@ async fn dispatch(client: &Arc<Client>, received: &Received, is_known_type: bool
         lock::OPERATION => Box::pin(lock::operation(request)),
         _ => {
             let why = "Of the AI registries, this server offers only the requests of Nacos 3.2.";
-            return Err(RequestError::regular(NOT_IMPLEMENTED, why));
+            return Err(RequestError::in_regular_response(NOT_IMPLEMENTED, why));
         }
     };
     // A large request was scheduled already, and must stay on the thread that it was given.

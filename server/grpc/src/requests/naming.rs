@@ -26,8 +26,8 @@ const REGISTER: &str = "registerInstance";
 const DEREGISTER: &str = "deregisterInstance";
 const REGISTER_ALL: &str = "batchRegisterInstance";
 
-/// Time from a subscription to the push that follows it. Java clients filter the list of the response in place, and only
-/// this push restores it. It must therefore come after they have handled the response.
+/// Time from a subscription to the push that follows it. Java clients remove the unhealthy instances from their cached copy of
+/// the response, and only this push restores them. It must therefore come after they have handled the response.
 const FIRST_PUSH_DELAY: Duration = Duration::from_millis(500);
 
 /// The beginning of the version of the Rust SDK.
@@ -64,18 +64,26 @@ bean!(NamingRequest = NamingRequest::default();
 
 impl NamingRequest {
     /// Returns the service that the request names, after it has checked the sender's permission for that service.
+    /// Before a write, it also calls [`delay_pushes_to_rust_sdk`].
     async fn permitted_service(&self, request: &ClientRequest<'_>, action: Action) -> Result<ServiceId, RequestError> {
         let namespace = rules::namespace(&self.namespace);
         let group = rules::group(&self.group_name);
         let user = request.user().await?;
-        if action == Action::Write && request.info.version.starts_with(RUST_SDK) {
-            request.client.outbox.hold_lists();
+        if action == Action::Write {
+            delay_pushes_to_rust_sdk(request);
         }
         Ok(permitted::checked(
             user.as_ref(),
             request.client.node.naming.service(namespace, group, &self.service_name)?,
             action,
         )?)
+    }
+}
+
+/// Delays the pushes to a client of the [`RUST_SDK`] by half a second, so that its write completes first.
+fn delay_pushes_to_rust_sdk(request: &ClientRequest<'_>) {
+    if request.info.version.starts_with(RUST_SDK) {
+        request.client.outbox.hold_lists();
     }
 }
 
@@ -96,7 +104,7 @@ fn response_with_type(kind: &str) -> JsonBuffer {
 }
 
 fn unsupported(kind: &str) -> RequestError {
-    RequestError::thrown(INVALID_PARAM, format!("Unsupported request type {kind}"))
+    RequestError::as_error_response(INVALID_PARAM, format!("Unsupported request type {kind}"))
 }
 
 /// Handles an `InstanceRequest`. A client has one instance in a service: registering another one replaces it, and deregistering any
@@ -121,8 +129,9 @@ pub(super) async fn batch(request: ClientRequest<'_>) -> HandlerResult {
         return Err(unsupported(&fields.kind));
     }
     // An empty list removes the client's instances. A missing list must not do that.
-    let instances =
-        fields.instances.ok_or_else(|| RequestError::regular(INVALID_PARAM, "Param 'instances' is required."))?;
+    let instances = fields
+        .instances
+        .ok_or_else(|| RequestError::in_regular_response(INVALID_PARAM, "Param 'instances' is required."))?;
     request.client.session.register(id, instances.0).await?;
     Ok(response_with_type(&fields.kind))
 }
@@ -135,7 +144,10 @@ pub(super) async fn persistent(request: ClientRequest<'_>) -> HandlerResult {
     let given = fields.instance.unwrap_or_default();
     match fields.kind.as_str() {
         REGISTER => request.client.node.sessions().register_persistent(&id, given).await?,
-        DEREGISTER => naming.deregister(&id, &naming.check_address(Instance { ephemeral: false, ..given })?).await?,
+        DEREGISTER => {
+            let instance = naming.check_address(Instance { ephemeral: false, ..given })?;
+            naming.deregister(&id, &instance).await?;
+        }
         other => return Err(unsupported(other)),
     }
     Ok(response_with_type(&fields.kind))
@@ -151,7 +163,7 @@ pub(super) async fn subscribe(request: ClientRequest<'_>) -> HandlerResult {
     if fields.is_subscribe {
         let is_subscribed = client.subscribe(request.info, &id, &fields.clusters);
         if !is_subscribed {
-            return Err(RequestError::thrown(SERVER_ERROR, "this node has too many subscribers"));
+            return Err(RequestError::as_error_response(SERVER_ERROR, "this node has too many subscribers"));
         }
         client.set_first_push(&id, Some(spawn_first_push(client, &id)));
     } else {
@@ -159,7 +171,7 @@ pub(super) async fn subscribe(request: ClientRequest<'_>) -> HandlerResult {
     }
     let mut json = success();
     json.raw(",\"message\":\"success\"");
-    Ok(with_list(json, client, &id, &fields.clusters, false))
+    Ok(with_instances(json, client, &id, InstanceFilter::all_in(&fields.clusters)))
 }
 
 /// Handles a `ServiceQueryRequest`.
@@ -167,19 +179,34 @@ pub(super) async fn query(request: ClientRequest<'_>) -> HandlerResult {
     let fields: NamingRequest = request.fields()?;
     let id = fields.permitted_service(&request, Action::Read).await?;
     request.client.node.naming.check_clusters(&fields.cluster)?;
-    Ok(with_list(success(), request.client, &id, &fields.cluster, fields.is_healthy_only))
+    let filter = InstanceFilter { clusters: &fields.cluster, healthy_only: fields.is_healthy_only };
+    Ok(with_instances(success(), request.client, &id, filter))
 }
 
-/// Adds the instances of a service to a response.
-fn with_list(mut json: JsonBuffer, client: &Client, id: &ServiceId, clusters: &str, healthy_only: bool) -> JsonBuffer {
+/// The instances of a service that a client wants.
+#[derive(Clone, Copy)]
+struct InstanceFilter<'a> {
+    /// The names of the clusters, separated by commas. Empty for all clusters.
+    clusters: &'a str,
+    healthy_only: bool,
+}
+
+impl<'a> InstanceFilter<'a> {
+    fn all_in(clusters: &'a str) -> Self {
+        InstanceFilter { clusters, healthy_only: false }
+    }
+}
+
+/// Adds the instances of a service to a response. The outbox is told, because the response may replace the client's pushed list.
+fn with_instances(mut json: JsonBuffer, client: &Client, id: &ServiceId, filter: InstanceFilter<'_>) -> JsonBuffer {
     json.raw(",\"serviceInfo\":");
-    client.outbox.respond_with_list(id, || write_list(&mut json, client, id, clusters, healthy_only));
+    client.outbox.note_list_in_response(id, || write_instances(&mut json, client, id, filter));
     json
 }
 
-fn write_list(json: &mut JsonBuffer, client: &Client, id: &ServiceId, clusters: &str, healthy_only: bool) {
+fn write_instances(json: &mut JsonBuffer, client: &Client, id: &ServiceId, filter: InstanceFilter<'_>) {
     let cache_millis = client.node.switches.get().default_push_cache_millis;
-    let query = InfoQuery { clusters, healthy_only, cache_millis };
+    let query = InfoQuery { clusters: filter.clusters, healthy_only: filter.healthy_only, cache_millis };
     client.node.naming.read().write_served(json, id, &query);
 }
 
@@ -190,8 +217,10 @@ fn spawn_first_push(client: &Arc<Client>, id: &ServiceId) -> AbortOnDropHandle<(
     AbortOnDropHandle::new(tasks::spawn(async move {
         tokio::time::sleep(FIRST_PUSH_DELAY).await;
         if let Some(client) = client.upgrade() {
+            // This counts the push in the node's metrics.
             client.node.pushes.sent();
             push_list(&client, &id, Delivery::First);
+            // Dropping the handle frees the memory of this task, which is finished now.
             client.set_first_push(&id, None);
         }
     }))
@@ -205,7 +234,7 @@ pub(super) fn push_list(client: &Client, id: &ServiceId, delivery: Delivery) {
     };
     client.outbox.push_list(id, delivery, || {
         let mut list = JsonBuffer::new();
-        write_list(&mut list, client, id, &clusters, false);
+        write_instances(&mut list, client, id, InstanceFilter::all_in(&clusters));
         list.into_bytes()
     });
 }
@@ -222,7 +251,9 @@ pub(super) async fn list(request: ClientRequest<'_>) -> HandlerResult {
         page: fields.page,
         size: fields.page_size,
     };
-    let services = request.client.node.naming.listed(user.as_ref(), &query.selection(Order::Names), None)?;
+    // Unlike the HTTP API, this request cannot search by name.
+    let name_search = None;
+    let services = request.client.node.naming.listed(user.as_ref(), &query.selection(Order::Names), name_search)?;
     let found = service_names::page(services, query)?;
     Ok(success_with(&ServiceListResponse { count: found.count, service_names: &found.names }))
 }
