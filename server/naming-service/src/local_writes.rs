@@ -3,12 +3,10 @@
 //! An ephemeral write changes the registry at once. A persistent write is committed by the Raft group first, and is recorded in
 //! the audit log.
 
-use std::sync::Arc;
-
 use tandem_common::clock::now_ms;
 use tandem_common::telemetry::audit;
 use tandem_naming::error::NamingError;
-use tandem_naming::model::{Instance, InstanceKey, Service, ServiceId, validate};
+use tandem_naming::model::{Instance, InstanceKey, ServiceId, validate};
 use tandem_naming::registry::Registry;
 use tandem_naming::write::beat::{self, BeatAnswer};
 use tandem_naming::write::consistency::{Consistency, Subject};

@@ -21,7 +21,6 @@ use tandem_config::store::write::{Formal, Source, Special};
 use tandem_config::{Configs, Served, file_type, labels, validate};
 use tandem_java as java;
 use tandem_java::jackson::bean;
-use tandem_naming::json::JsonBuffer;
 use tandem_naming::model::validate::illegal_characters;
 use tandem_naming_service::rules::Rejection;
 use tokio_util::task::AbortOnDropHandle;

@@ -72,7 +72,7 @@ impl From<Rejection> for RequestError {
             Rejection::Parameter(message) => {
                 RequestError::in_regular_response(INVALID_PARAM, format!("Param check invalid:{message}"))
             }
-            Rejection::Instance(_) | Rejection::WatchKind(_) => {
+            Rejection::Instance(_) | Rejection::Kind(_) => {
                 RequestError::as_error_response(INVALID_PARAM, rejection.to_string())
             }
             Rejection::MixedCluster(message) => RequestError::in_regular_response(INVALID_PARAM, message),

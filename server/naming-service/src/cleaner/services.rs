@@ -40,7 +40,7 @@ impl CleanerContext<'_> {
         loop {
             let mut has_leader = true;
             for (id, emptiness) in cleaner.look(registry, is_owner).clone() {
-                if !self.has_expired(&emptiness) || (emptiness.is_declared && !has_leader) {
+                if !self.service_has_expired(&emptiness) || (emptiness.is_declared && !has_leader) {
                     continue;
                 }
                 match self.remove_service(&id, &emptiness).await {
@@ -67,7 +67,7 @@ impl CleanerContext<'_> {
         }
     }
 
-    fn has_expired(&self, emptiness: &Emptiness) -> bool {
+    fn service_has_expired(&self, emptiness: &Emptiness) -> bool {
         let period = self.naming.settings.empty_service_period;
         let needed = if self.naming.parts.members.owns_by_address() {
             LATER_EMPTY_MAX
@@ -87,7 +87,7 @@ impl CleanerContext<'_> {
         // The write may wait for a leader, and is repeated on the group's state.
         let removal = self.naming.commit(id, |registry, consistency| {
             let is_unchanged = emptiness.holds_for(&registry.get(id).ok_or(ServiceError::Unknown)?.read());
-            if !is_unchanged || !self.has_expired(emptiness) {
+            if !is_unchanged || !self.service_has_expired(emptiness) {
                 return Err(ServiceError::InUse);
             }
             Ok(services::delete(registry, consistency, id)?)

@@ -83,7 +83,6 @@ impl Session {
         sessions: Arc<Sessions>,
         id: SmolStr,
         mode: ReplicationMode,
-        /// Sends the client a health check.
         probe: Box<dyn Fn() + Send + Sync>,
     ) -> Self {
         let state = Mutex::new(SessionState { published: IndexMap::new(), mode, is_closed: false });
