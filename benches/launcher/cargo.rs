@@ -4,7 +4,7 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-/// The settings with which `cargo tandem` builds. The same settings let the benches reuse its build of the server.
+/// The settings with which `cargo tandem` builds. The same settings let the benches reuse most of its libraries.
 const QUICK_BUILD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../harness/launcher/quick-build.toml");
 
 /// `cargo bench --package tandem-benches` with the arguments of this process for the benches.
