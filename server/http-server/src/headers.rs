@@ -13,6 +13,8 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 pub struct Headers {
     bytes: Vec<u8>,
     fields: Vec<Field>,
+    /// The [`length_bit`] of every name. Most searches are for a header that was not sent, and end at this filter.
+    name_lengths: u64,
 }
 
 /// The position of one header in the buffer.
@@ -25,7 +27,7 @@ struct Field {
 impl Headers {
     /// No headers yet, but room for those of an official client.
     pub fn with_usual_capacity() -> Self {
-        Headers { bytes: Vec::with_capacity(512), fields: Vec::with_capacity(16) }
+        Headers { bytes: Vec::with_capacity(512), fields: Vec::with_capacity(16), name_lengths: 0 }
     }
 
     /// Adds a header after all others.
@@ -34,6 +36,7 @@ impl Headers {
         self.bytes.extend_from_slice(name);
         self.bytes.extend_from_slice(value);
         self.fields.push(Field { name: start..middle, value: middle..self.bytes.len() });
+        self.name_lengths |= length_bit(name.len());
     }
 
     /// Continues the value of the last header.
@@ -55,7 +58,9 @@ impl Headers {
         let is_named = |field: &&Field| {
             field.name.len() == name.len() && self.part(&field.name).eq_ignore_ascii_case(name.as_bytes())
         };
-        self.fields.iter().filter(is_named).map(|field| self.part(&field.value))
+        let may_be_present = self.name_lengths & length_bit(name.len()) != 0;
+        let candidates = if may_be_present { self.fields.as_slice() } else { &[] };
+        candidates.iter().filter(is_named).map(|field| self.part(&field.value))
     }
 
     /// The first value of a header.
@@ -89,6 +94,11 @@ impl<N: AsRef<[u8]>, V: AsRef<[u8]>> FromIterator<(N, V)> for Headers {
         fields.into_iter().for_each(|(name, value)| headers.append(name.as_ref(), value.as_ref()));
         headers
     }
+}
+
+/// The bit that stands for names of this length. Lengths that differ by 64 share a bit.
+fn length_bit(length: usize) -> u64 {
+    1 << (length % 64)
 }
 
 /// A value as text, if it is ASCII.

@@ -197,7 +197,7 @@ impl Reader {
 
 /// The value of a header, trimmed. Tomcat refuses control characters in it.
 fn value(sent: &[u8]) -> Result<&[u8], Refusal> {
-    let is_legal = sent.iter().all(|byte| !byte.is_ascii_control() || *byte == b'\t');
+    let is_legal = sent.iter().all(|byte| VALUE.contains(*byte));
     if is_legal { Ok(sent.trim_ascii()) } else { Err(BAD) }
 }
 
@@ -277,25 +277,42 @@ fn split_query(target: &str) -> (&str, Option<&str>) {
 }
 
 /// The bytes that may appear in a path or a query. Other bytes must be encoded.
-const TARGET: AsciiSet = AsciiSet::alphanumeric_and(b"!$%&'()*+,-./:;=?@_~");
-const TOKEN: AsciiSet = AsciiSet::alphanumeric_and(b"!#$%&'*+-.^_`|~");
+static TARGET: ByteSet = ByteSet::alphanumeric_and(b"!$%&'()*+,-./:;=?@_~");
+static TOKEN: ByteSet = ByteSet::alphanumeric_and(b"!#$%&'*+-.^_`|~");
+/// The bytes that may appear in the value of a header.
+static VALUE: ByteSet = ByteSet::all_but_controls();
 
-/// A set with a bit for each character. A lookup takes no branch, unlike a comparison with several ranges.
-#[derive(Clone, Copy)]
-struct AsciiSet(u128);
+/// A table with an entry for each byte. Every byte of a head is looked up, and a lookup takes one instruction.
+struct ByteSet([bool; 256]);
 
-impl AsciiSet {
-    const fn alphanumeric_and(others: &[u8]) -> Self {
-        const DIGITS: u128 = (1 << 10) - 1;
-        const LETTERS: u128 = (1 << 26) - 1;
-        match others {
-            [] => AsciiSet(DIGITS << b'0' | LETTERS << b'A' | LETTERS << b'a'),
-            [first, rest @ ..] => AsciiSet(1 << *first | Self::alphanumeric_and(rest).0),
+impl ByteSet {
+    const fn alphanumeric_and(mut others: &[u8]) -> Self {
+        let mut table = [false; 256];
+        let mut byte: u8 = 0;
+        while byte.is_ascii() {
+            table[byte as usize] = byte.is_ascii_alphanumeric();
+            byte += 1;
         }
+        while let [other, rest @ ..] = others {
+            table[*other as usize] = true;
+            others = rest;
+        }
+        ByteSet(table)
     }
 
-    fn contains(self, byte: u8) -> bool {
-        self.0.unbounded_shr(byte.into()) & 1 == 1
+    /// All bytes except the control characters. A tab does not count as one.
+    const fn all_but_controls() -> Self {
+        let mut table = [true; 256];
+        let mut byte: u8 = 0;
+        while byte.is_ascii() {
+            table[byte as usize] = byte == b'\t' || !byte.is_ascii_control();
+            byte += 1;
+        }
+        ByteSet(table)
+    }
+
+    fn contains(&self, byte: u8) -> bool {
+        self.0[usize::from(byte)]
     }
 }
 
