@@ -44,6 +44,10 @@ fn an_instance_stays_offline_while_it_is_gone_and_its_service_has_ended(kind: &K
     for ip in ["10.0.0.1", "10.0.0.2"] {
         api.done("PUT /v2/ns/instance", &[("serviceName", "web"), ("ip", ip), ("port", "8080"), ("enabled", "false")]);
     }
+    // Here an empty service ends before the cleaner's next check, and takes the record of its departed instances with it.
+    nodes[0].until("the cleaner has seen the changed instance", |node| {
+        std::fs::read_to_string(node.data().join("used-settings.json")).is_ok_and(|state| state.contains("10.0.0.2"))
+    });
     drop(clients);
     nodes[0].until("the stop hook's change ends", |_| nodes.iter().any(|node| has_reset(node, "10.0.0.2")));
     start_cluster(&mut nodes);
