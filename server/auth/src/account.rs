@@ -123,7 +123,7 @@ impl Account {
 
     /// Whether one permission covers all resources of a kind in a namespace.
     ///
-    /// Regular expressions do not count here. One of them could match the stars in the name of "all resources" without
+    /// Regular expressions do not count here. A regular expression could match the stars in the name of "all resources" without
     /// matching every resource.
     pub(crate) fn may_all(&self, kind: ResourceKind, namespace: &str, action: Action) -> bool {
         if self.is_admin {

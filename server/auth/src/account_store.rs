@@ -32,7 +32,7 @@ use super::tables::{self, ChangedRows, TableRows};
 const EMBEDDED_RELOAD_PERIOD: Duration = Duration::from_secs(1);
 /// The time between two reloads from a database server. Nacos takes 15 s.
 const SERVER_RELOAD_PERIOD: Duration = Duration::from_secs(3);
-/// The shortest time between two refreshes that tokens cause. It keeps invalid tokens from flooding the database.
+/// The shortest time between two refreshes that tokens cause. This limit keeps invalid tokens from flooding the database.
 const USER_REFRESH_INTERVAL: Duration = Duration::from_millis(200);
 /// The longest time that a request waits for the rows of its user. SDKs give up after 3 s.
 const USER_READ_MAX: Duration = Duration::from_secs(1);
@@ -173,7 +173,7 @@ impl AccountStore {
         outcome
     }
 
-    /// Reads a user again whose token may be newer than the cached account. Simultaneous calls share one read.
+    /// Reads an account again, because a token may be newer than the cache. Simultaneous calls share one read.
     pub(crate) async fn refresh_user(&self, name: &str) {
         if self.database.is_unreachable() {
             return;

@@ -36,8 +36,8 @@ impl ChangeSubject {
     }
 }
 
-/// A member of release 0.2.0 reads each subject as the key of a configuration. That does no harm: the text contains a space,
-/// and no data id does.
+/// A member of release 0.2.0 reads each subject as the key of a configuration. No configuration has such a key, because the
+/// text contains a space.
 impl fmt::Display for ChangeSubject {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,7 +1,7 @@
 //! Checks periodically that the LDAP directory still has the users that have logged in through it (docs/ldap.md).
 //!
 //! Each of them has a *local user* in the table `users`. If the directory no longer has the entry, the local user is
-//! suspended: its password hash gets a prefix. That counts as a change of the password. So it revokes the user's tokens on
+//! suspended: its password hash gets a prefix. The prefix changes the password, so it revokes the user's tokens on
 //! every member, and it outlasts restarts. The user keeps its roles.
 //!
 //! When the entry returns, the local user gets a new random password, so that its earlier tokens stay invalid.

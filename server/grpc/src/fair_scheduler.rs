@@ -143,9 +143,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_client_overtakes_the_queue_of_a_busy_address() {
-        let (all, order) = (FairScheduler::default(), Arc::new(Mutex::new(Vec::new())));
+        let all = FairScheduler::default();
+        let order = Arc::new(Mutex::new(Vec::new()));
         let call = |host| {
-            let (scheduler, order) = (all.of(address(host)), Arc::clone(&order));
+            let scheduler = all.of(address(host));
+            let order = Arc::clone(&order);
             let work = async move {
                 std::thread::sleep(TIME_SLICE);
                 order.lock().push(host);

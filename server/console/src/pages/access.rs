@@ -74,7 +74,8 @@ pub(super) async fn permissions(visit: &Visit<'_>) -> Outcome {
 
 /// Notes the permissions that end with the last user of a role.
 async fn note_orphans(visit: &Visit<'_>, role: &str, subject: &mut Subject) -> Result<(), Failure> {
-    let (auth, of_role) = (visit.host.auth()?, NameFilter { role, ..NameFilter::default() });
+    let auth = visit.host.auth()?;
+    let of_role = NameFilter { role, ..NameFilter::default() };
     let (holders, count) =
         (auth.roles(of_role, 1, 1).await?.total_count, auth.permissions(of_role, 1, 1).await?.total_count);
     if holders == 1 && count > 0 {
@@ -93,7 +94,8 @@ async fn question(visit: &Visit<'_>, action: &str) -> Result<Option<Reply>, Fail
             if visit.host.auth()?.password_version(name).await?.is_empty() {
                 return Err(InvalidChange::NoUser(name.to_owned()).into());
             }
-            let (mut subject, of_user) = (Subject::named(name), NameFilter { user: name, ..NameFilter::default() });
+            let mut subject = Subject::named(name);
+            let of_user = NameFilter { user: name, ..NameFilter::default() };
             for held in visit.host.auth()?.roles(of_user, 1, ROWS as i32).await?.page_items {
                 subject.state += &format!("{}\n", held.role);
                 note_orphans(visit, &held.role, &mut subject).await?;

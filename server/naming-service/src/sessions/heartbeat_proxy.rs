@@ -382,7 +382,7 @@ impl HeartbeatProxy {
     }
 }
 
-/// Returns the time between two heartbeats. It is about a third of the instance's timeout, so that one heartbeat may get lost.
+/// Returns the time between two heartbeats: about a third of the instance's timeout, so that one heartbeat may get lost.
 fn period(instance: &Instance) -> Duration {
     let asked = heart_beat_interval(instance).min(heart_beat_timeout(instance).min(ip_delete_timeout(instance)) / 3);
     Duration::from_millis(u64::try_from(asked).unwrap_or(0)).clamp(PERIOD_MIN, PERIOD_MAX)
